@@ -9,7 +9,7 @@ import {
   VirtualMember,
 } from "../../tools/virtual/cluster.ts";
 import { VirtualMachine } from "../../tools/virtual/machine.ts";
-import { FILE, Fleet, USER } from "./fleet.ts";
+import { BODIES, FILE, Fleet, USER } from "./fleet.ts";
 
 const [OLD_KEY, NEW_KEY] = [1, 2].map((byte) =>
   new Uint8Array(32).fill(byte).toBase64()
@@ -260,3 +260,13 @@ testVirtual(
     assert.equal(production.disk.readText(FILE), "staging\n");
   },
 );
+
+testVirtual("a stop does not refill an emptied directory", async (cluster) => {
+  const fleet = await Fleet.start(cluster, "a");
+  await fleet.push("one\n");
+  await cluster.pause(5_000);
+  const { disk } = fleet.first;
+  for (const { name } of disk.list(BODIES)) disk.remove(`${BODIES}/${name}`);
+  await fleet.first.stop("SIGINT");
+  assert.deepEqual(disk.list(BODIES), []);
+});

@@ -162,9 +162,11 @@ export class FileCycle {
       const reason = await this.#afterFailure(error as Error, members, outcome);
       outcome.refusal = await this.#refusalOfWanted();
       throw reason;
-    } finally {
-      this.#backup?.releaseRoom();
     }
+  }
+
+  close(): void {
+    this.#backup?.releaseRoom();
   }
 
   /** Finds out what the previous agent has left undone. */

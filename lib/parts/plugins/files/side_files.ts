@@ -39,6 +39,9 @@ const MOVABLE_KINDS = [
 ] as const;
 type SideKind = typeof MOVABLE_KINDS[number] | "reload";
 
+/** The directories that a boot empties. */
+const VOLATILE = /^(\/var\/run|\/run|\/tmp)\//;
+
 /** Where the side files of a plug-in's file may be. */
 export interface Places {
   readonly file: string;
@@ -59,7 +62,8 @@ export async function sidePaths(
   const id = (await digestOf(file)).slice(0, 16);
   const name = `${fileNameOf(target)}.${id}`;
   const inState = siblingPath(pathIn(stateDirectory, name), kind);
-  const lasting = !snapshotPath
+  const lasting = !snapshotPath ||
+      VOLATILE.test(snapshotPath) && !VOLATILE.test(stateDirectory)
     ? inState
     : kind === "backup" || kind === "absent"
     ? `${snapshotPath}.${name}.serf.${kind}`

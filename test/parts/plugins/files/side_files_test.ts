@@ -246,3 +246,29 @@ Deno.test(
     assert.equal(site.contents, good);
   },
 );
+
+Deno.test(
+  "so it does after a staged file",
+  { ignore: lacksDisk() },
+  async () => {
+    using disk = SmallDisk.make();
+    using state = tempFolder();
+    const site = new Site(disk.path, state.path);
+    const good = "good".repeat(4_000);
+    for (const content of [good, "staged"]) await site.want(content);
+    disk.fill();
+    await site.want(good);
+    assert.equal(site.contents, good);
+  },
+);
+
+Deno.test("the copies avoid a snapshot that a boot deletes", async () => {
+  const places = {
+    file: "/etc/app",
+    stateDirectory: "/var/lib/bodies",
+    snapshotPath: "/run/serf/snapshot",
+  };
+  for (const kind of ["backup", "absent", "old"] as const) {
+    assert.match((await sidePaths(places, kind))[0], /bodies/);
+  }
+});
