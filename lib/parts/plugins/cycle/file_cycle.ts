@@ -165,10 +165,6 @@ export class FileCycle {
     }
   }
 
-  close(): void {
-    this.#backup?.releaseRoom();
-  }
-
   /** Finds out what the previous agent has left undone. */
   async #recover(): Promise<void> {
     const { file, mode } = this.#plugin;
@@ -282,7 +278,6 @@ export class FileCycle {
         !isSame(before, good) && !isSame(text, good) &&
         !await writer.isRefused(before);
       await backup?.save(good);
-      await backup?.reserveRoom();
       outcome.hasUndoneEdit = await writer.replaceChecked(text, before);
       this.#stuck &&= {};
       if (backup !== undefined) this.#edit = keepsEdit ? before : undefined;
@@ -431,7 +426,6 @@ export class FileCycle {
 
   async #restore(old: FileContent | undefined): Promise<void> {
     await this.#mark?.set();
-    this.#backup?.releaseRoom();
     // The unwanted content is the agent's, also if the previous agent has written it.
     this.#writer.isOwnFile = true;
     if (old === undefined) await removeTarget(this.#plugin.file);
