@@ -393,8 +393,17 @@ backend web
       await page.evaluate(`new MutationObserver(() => {
       globalThis.saidWell ||= document.body.innerText.includes("All is well");
     }).observe(document.body, { subtree: true, childList: true, characterData: true })`);
-      // Otherwise they might find it again at once.
+      // The title has all names of an event, and the text only the first.
+      const joined = `#events li.joined:has(b[title*="web2"])`;
+      await page.locator(joined).first().waitFor();
       const others = [lb, web1, web2];
+      for (const agent of others) {
+        await cluster.eventually(`${agent.name} sees the check`, async () => {
+          const tags = (await agent.members()).get("web2")?.Tags;
+          return tags?.["check"] === "critical:app" || JSON.stringify(tags);
+        });
+      }
+      // Otherwise they might find it again at once.
       for (const agent of others) agent.signal("SIGSTOP");
       try {
         ops = await cluster.restart(ops, { join: [] });
@@ -405,7 +414,7 @@ backend web
       }
       await ops.succeed("ours", "join", [lb.gossip.text]);
       await row("web2").locator(".status").getByText("critical").waitFor();
-      await page.locator("#events").getByText("web2").first().waitFor();
+      await page.locator(`${joined}:has(~ li.gap)`).first().waitFor();
       assert.equal(await page.evaluate("saidWell"), false);
       assert.equal(await row("web2").locator(".age").innerText(), "");
       await report(web2, "pass", "app");
