@@ -119,7 +119,7 @@ export function isShown(shown: string, output: string): boolean {
 
 function generalized(text: string): string {
   return text
-    .replaceAll(/^ {2}\S+ is not healthy yet: .*\n/gm, "")
+    .replaceAll(/^ {2}\S+ (is not healthy|has not settled) yet: .*\n/gm, "")
     .replaceAll(/\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z/g, "DATE")
     .replaceAll(/[\w+/]{43}=/g, "KEY")
     .replaceAll(/\b[\da-f]{8,64}\b/g, "HASH")

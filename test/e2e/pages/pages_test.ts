@@ -120,6 +120,9 @@ Deno.test("a rollout may wait for a slow service, but must end as on the page", 
   assert.ok(isShown(shown, `${waits}  web1 ok after 8s: v42 runs\n`));
   assert.ok(!isShown(shown, `${waits}  web1 failed after 8s: v42 runs\n`));
   assert.ok(!isShown(shown, waits));
+  const settles = "  web1 has not settled yet: its last check has failed\n";
+  assert.ok(isShown(`${shown}Done: 1 ok`, `${shown}${settles}Done: 1 ok`));
+  assert.ok(!isShown(`${shown}Done: 1 ok`, `${shown}${settles}`));
 });
 
 Deno.test("each note is about a block of a page", () => {
