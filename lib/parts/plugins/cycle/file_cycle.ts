@@ -279,6 +279,7 @@ export class FileCycle {
         !await writer.isRefused(before);
       await backup?.save(good);
       outcome.hasUndoneEdit = await writer.replaceChecked(text, before);
+      await this.#backup?.reserveRoom(text);
       this.#stuck &&= {};
       if (backup !== undefined) this.#edit = keepsEdit ? before : undefined;
       return { text, before };

@@ -227,6 +227,41 @@ for (const isRestore of [false, true]) {
   });
 }
 
+Deno.test(
+  "a longer file returns although the refused one has filled its disk",
+  {
+    ignore: lacksDisk(),
+  },
+  async () => {
+    using disk = SmallDisk.make();
+    using state = tempFolder();
+    const site = new Site(disk.path, state.path);
+    const good = "good".repeat(4_000);
+    await site.want(good);
+    site.duringReload = () => {
+      site.duringReload = () => {};
+      disk.fill();
+    };
+    assert.equal(await site.want("bad"), "no");
+    assert.equal(site.contents, good);
+  },
+);
+
+Deno.test(
+  "so it does after a staged file",
+  { ignore: lacksDisk() },
+  async () => {
+    using disk = SmallDisk.make();
+    using state = tempFolder();
+    const site = new Site(disk.path, state.path);
+    const good = "good".repeat(4_000);
+    for (const content of [good, "staged"]) await site.want(content);
+    disk.fill();
+    await site.want(good);
+    assert.equal(site.contents, good);
+  },
+);
+
 Deno.test("the copies avoid a snapshot that a boot deletes", async () => {
   const places = {
     file: "/etc/app",
