@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import {
   type InterfaceFacts,
   isPublicIp,
+  lastResortsOf,
   parseInterfaceFacts,
   rankAddresses,
 } from "../../lib/net/interfaces.ts";
@@ -123,6 +124,80 @@ Deno.test("rankAddresses() prefers a private address to the default route only i
     "a VPN",
   );
   assert.equal(choose("kube-ipvs0", {}), "9.9.9.9");
+});
+
+/** Parses entries such as `eth0:1 10.0.0.2/32`. Without `/32`, an address has a subnet. */
+function machine(...entries: string[]): LocalAddress[] {
+  return entries.map((entry) => {
+    const [name = "", address = "", bits] = entry.split(/[ /]/);
+    const netmask = bits === "32" ? "255.255.255.255" : "255.255.255.0";
+    return { name, address, netmask, mac: "02:00:00:00:00:01" };
+  });
+}
+
+/** The names of the choices on such a machine, the best first. Only eth9 is down. */
+function order(...entries: string[]): string {
+  const up = new Set(["lo", "eth0", "eth1", "venet0", "docker0", "lxdbr0"]);
+  return rankAddresses("0.0.0.0", machine(...entries), {
+    up,
+    routed: new Set(),
+  })
+    .map(({ name }) => name).join(" ");
+}
+
+const ALIAS = "eth0:1 10.0.0.2";
+const DOCKER = "docker0 172.17.0.1";
+
+Deno.test("an address with a label is the last resort", () => {
+  assert.equal(order("lo 127.0.0.1", ALIAS), "eth0:1");
+  assert.equal(order("eth0:vip 10.0.0.100"), "eth0:vip");
+  assert.equal(order("eth0:vip 10.0.0.100", ALIAS), "eth0:1");
+  assert.equal(order("eth9:1 10.0.0.2"), "");
+  const others = [
+    "eth1 9.9.9.9",
+    "eth1 10.1.1.1/32",
+    "eth0 fd00::2",
+    "lxdbr0 10.8.0.1",
+    "lo 10.7.0.1/32",
+  ];
+  for (const other of others) {
+    assert.equal(order(ALIAS, other), `${other.split(" ")[0]} eth0:1`);
+  }
+});
+
+Deno.test("an address with a label wins beside Docker's bridge, unless it is floating", () => {
+  assert.equal(order(DOCKER, ALIAS), "eth0:1 docker0");
+  assert.equal(order(DOCKER, ALIAS, "eth0 fd00::2"), "eth0:1 docker0 eth0");
+  assert.equal(
+    order(DOCKER, "venet0 127.0.0.1/32", "venet0:0 9.9.9.9/32"),
+    "venet0:0 docker0",
+  );
+  const floating = [
+    "eth0:vip 10.0.0.100",
+    "eth0:1 10.0.0.100/32",
+    "lo:0 10.0.0.100",
+    "docker0:1 172.18.0.1",
+  ];
+  for (const entry of floating) assert.equal(order(DOCKER, entry), "docker0");
+  assert.equal(order(DOCKER, "eth0 9.9.9.9/32", ALIAS), "docker0 eth0");
+  assert.equal(order(DOCKER, "eth0 9.9.9.9", ALIAS), "eth0 docker0");
+});
+
+Deno.test("lastResortsOf() has the labels of an interface that has no other address", () => {
+  const of = (name: string, ...entries: string[]) =>
+    lastResortsOf(name, machine(...entries)).map(({ name }) => name).join(" ");
+  assert.equal(
+    of("eth0", "eth0 fe80::1", "eth0:vip 10.0.0.100", ALIAS, "eth1:1 10.1.1.1"),
+    "eth0:1 eth0:vip",
+  );
+  assert.equal(
+    of("venet0", "venet0 127.0.0.1", "venet0:0 9.9.9.9"),
+    "venet0:0",
+  );
+  assert.equal(of("eth0", "eth0 9.9.9.9", ALIAS), "");
+  assert.equal(of("eth0", "eth0 fd00::2", ALIAS), "");
+  assert.equal(of("eth0:1", ALIAS), "");
+  assert.equal(of("lo", "lo 127.0.0.1", "lo:0 10.0.0.100"), "");
 });
 
 Deno.test("temporary and deprecated IPv6 addresses come last, and IPv6 has a default route", () => {

@@ -7,7 +7,11 @@
  */
 
 import { type HostPort, parseIp } from "../../kit/address.ts";
-import { isLinkLocal, isWildcard } from "../../net/interfaces.ts";
+import {
+  isLinkLocal,
+  isWildcard,
+  lastResortsOf,
+} from "../../net/interfaces.ts";
 import type { AddressChoice } from "../../serf/member/address_watch.ts";
 import { ConfigError } from "../../system/start_error.ts";
 
@@ -44,17 +48,20 @@ export function interfaceChoices(
   addresses: readonly string[],
   wildcard: string,
 ): AddressChoice[] {
+  const labelled = lastResortsOf(name);
   return addresses
     .filter((address) =>
       parseIp(address) !== undefined && !isLinkLocal(address)
     )
     .map((address) => {
       const isPreferred = address.includes(":") === (wildcard === "::");
+      // Under its label, a floating address does not pass for a new lease of the interface.
+      const label = labelled.find((each) => each.address === address)?.name;
       return {
-        name,
+        name: label ?? name,
         address,
         rank: isPreferred ? 0 : 1,
-        isExternallyReachable: true,
+        isExternallyReachable: label === undefined,
       };
     })
     .sort((a, b) => a.rank - b.rank);
