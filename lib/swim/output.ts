@@ -83,6 +83,8 @@ export type SwimEvent =
     readonly existing: SwimMember;
     readonly other: NodeDescriptor;
   }
+  /** Members list this node at another `ip:port` that leads to it; see `former_address.ts`. */
+  | { readonly kind: "formerAddress"; readonly address: string }
   | {
     readonly kind: "hostMessage";
     readonly body: Uint8Array;

@@ -13,6 +13,10 @@
  * count could shut down the wrong node. Only members count, each once. Without encryption, anyone
  * can answer in the name of a member.
  *
+ * Members also name a previous process of ours that has ended without a leave. So a vote does not
+ * count if pings have found no other node at the disputed address; see `former_address.ts` in
+ * `lib/swim/refutation`.
+ *
  * One vote runs at a time, and none starts for `VOTE_PAUSE_MS` after it, because the whole
  * cluster answers. Conflicts in the meantime are only logged.
  *
@@ -86,7 +90,7 @@ export class NameConflicts {
       `Node name conflicts with another node at ${address}. Names must be unique! (Resolution enabled: ${isResolved})`;
     core.logLimited("ERR", text);
     if (!isResolved || this.#isVoting || core.nowMs < this.#nextVoteMs) return;
-    this.#startVote();
+    this.#startVote(address);
   }
 
   /** Responds to a conflict query with our record for the disputed name. */
@@ -101,7 +105,7 @@ export class NameConflicts {
     replySender.respondInternally(query, record, "conflict");
   }
 
-  #startVote(): void {
+  #startVote(address: string): void {
     const { core } = this.#parts;
     const vote = new Vote(core);
     const sink: QuerySink = {
@@ -111,7 +115,15 @@ export class NameConflicts {
         this.#nextVoteMs = core.nowMs + VOTE_PAUSE_MS;
         // If we are leaving anyway, the result no longer matters.
         if (error !== undefined || core.state !== "alive") return;
-        if (vote.isLost()) this.#parts.onLost();
+        if (!core.swim.isFreeOfNamesake(address)) {
+          if (vote.isLost()) this.#parts.onLost();
+          return;
+        }
+        if (this.#namesake === address) this.forgetNamesake();
+        core.log(
+          "INFO",
+          `No other node has our name at ${address}, continuing`,
+        );
       },
     };
     const params = { name: CONFLICT_QUERY, payload: utf8Bytes(core.name) };

@@ -328,6 +328,16 @@ Deno.test("each problem fails its own check only, with an advice", () => {
   }
 });
 
+Deno.test("suspicionsOf() sees no conflict with our previous process", () => {
+  const ring = new FactRing(64);
+  ring.add(FactKind.claimed, 0, "a", "10.0.0.8:1");
+  ring.add(FactKind.claimed, 0, "a", "10.0.0.9:1");
+  ring.add(FactKind.claimed, 0, "b", "10.0.0.9:1");
+  const isFormer = (address: string) => address === "10.0.0.9:1";
+  const { claims } = suspicionsOf(ring, "a", 0, String, String, isFormer);
+  assert.deepEqual(claims, ["b at 10.0.0.9:1", "a at 10.0.0.8:1"]);
+});
+
 Deno.test("suspicionsOf() has what a node noted in the last ten minutes", () => {
   const ring = new FactRing(64);
   ring.add(FactKind.claimed, 0, "old", "10.0.0.9:1");
