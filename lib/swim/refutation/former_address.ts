@@ -2,7 +2,7 @@
  * Tells a previous process of this node from another node with the same name.
  *
  * A process that restarts without a leave may choose another address. Members then still list it as
- * alive at the former address, and refuse the new one. If a push/pull shows such an entry, we ping
+ * live at the former address, and refuse the new one. If a push/pull shows such an entry, we ping
  * our name at that address, directly and through a few members:
  *
  * | The ping               | So the address    | And we                                         |
@@ -60,7 +60,7 @@ export class FormerAddress {
   /** Handles the entry for our name in a peer's state. */
   checkOwnEntry({ node, state, incarnation }: NodeState): void {
     const core = this.#core;
-    if (state !== "alive" || this.#running) return;
+    if (state === "dead" || state === "left" || this.#running) return;
     const port = core.portOf(node.port);
     // A planned restart keeps the port. The highest incarnation is forged.
     const mayBeOurs = port === core.config.advertisePort &&

@@ -90,6 +90,23 @@ for (const { what, before, after, votes } of CASES) {
   });
 }
 
+Deno.test("a node that became a suspect during its restart does not fail", () => {
+  const { cluster, others, a, d } = four();
+  d.isUp = false;
+  const isSuspect = () =>
+    others.every(({ engine }) => engine.swim.member("d")?.state === "suspect");
+  cluster.runUntil(isSuspect, 10_000, "it is a suspect");
+  const next = cluster.start("d");
+  replace(cluster, d, next);
+  d.isUp = true;
+  cluster.finish(next, cluster.join(next, a));
+  cluster.runUntil(() => isListed(others, next), 2_000, "it is listed");
+  assert.deepEqual(a.events, [
+    "member-leave: d(left)",
+    "member-join: d(alive)",
+  ]);
+});
+
 Deno.test("a namesake that only other members can reach keeps its name", () => {
   const { cluster, others, a, d } = four();
   const clone = cluster.start("d");
