@@ -1,10 +1,5 @@
 import assert from "node:assert/strict";
-import {
-  shownCommandSeed,
-  shownMetricName,
-  shownStats,
-  statsdMetricName,
-} from "../../lib/access/command_line.ts";
+import { shownCommandSeed, shownStats } from "../../lib/access/command_line.ts";
 import {
   ALL_PERMISSIONS,
   type Permissions,
@@ -33,15 +28,11 @@ Deno.test("only 'admin' shows the arguments of command lines", () => {
       shownStats(stats, READER),
       new Map(stats).set("event_handlers", new Map([["user:deploy", shown]])),
     );
-    const metric = `agent.invoke.${commandLine}`;
-    assert.equal(shownMetricName(metric, ALL_PERMISSIONS), metric);
-    assert.equal(shownMetricName(metric, READER), `agent.invoke.${shown}`);
     assert.equal(
       shownCommandSeed(`exec:${commandLine}`, READER),
       `exec:${shown}`,
     );
   }
-  assert.equal(shownMetricName("serf.events.a b", READER), "serf.events.a b");
   assert.equal(shownCommandSeed("10.0.0.1 x", READER), "10.0.0.1 x");
 });
 
@@ -59,12 +50,4 @@ Deno.test("serf doctor shows the arguments of seeds only to 'admin'", async () =
   const seen = await seenWith(READER);
   assert.ok(seen && seen.length > 1);
   assert.ok(!seen.includes("k3y"));
-});
-
-Deno.test("statsdMetricName() hides only the password of a URL", () => {
-  const plain = "agent.invoke.curl https://example.com/hook";
-  assert.equal(statsdMetricName(plain), plain);
-  const name = statsdMetricName(plain.replace("//", "//ci:k3y@"));
-  assert.match(name, /example\.com\/hook$/);
-  assert.doesNotMatch(name, /k3y/);
 });

@@ -38,11 +38,8 @@ const SECRET = "k3y-of-a-webhook";
 const COMMAND_LINE = `notify --token ${SECRET}`;
 
 function agentWith(access: AgentAccess): FakeTarget {
-  const metrics = new Metrics();
-  metrics.sample(`agent.invoke.${COMMAND_LINE}`).record(1);
   const seed = { seed: `exec:${COMMAND_LINE}`, error: "", places: [] };
   return new FakeTarget({
-    metrics,
     access,
     statistics: new Map([
       ["event_handlers", new Map([["user:", COMMAND_LINE]])],
@@ -157,7 +154,6 @@ Deno.test("each request needs its own right, and no other gives it", async () =>
   }
   assert.deepEqual([...telling], [
     "GET /v1/agent",
-    "GET /metrics",
     "RPC stats",
     "RPC seeds",
   ]);

@@ -376,7 +376,7 @@ testCluster(
               text.includes(`${MARK}-${end}`)
             ) &&
             statsdLines.includes("invoke.false") &&
-            statsdLines.includes("invoke.PASSWORD") || text;
+            statsdLines.includes("invoke....:") || text;
       },
     );
 
@@ -384,8 +384,7 @@ testCluster(
     const seen: [where: string, text: string][] = [
       ...await readOverRpc(agent, reader),
       ...await readOverHttp(http, reader),
-      // As with HashiCorp's agent, the name of a handler's metric has its arguments.
-      ["statsd", statsdLines.replaceAll(`${ARGUMENT}-handler`, "")],
+      ["statsd", statsdLines],
       ["ps", processes.replaceAll(ARGUMENT, "")],
     ];
     // A retry creates and removes files, so they hold still only once the agent has ended.

@@ -1,10 +1,6 @@
 /** An agent without a cluster: gives prepared answers at its ports, and records the calls. */
 
-import type {
-  AccessControl,
-  Caller,
-  Permissions,
-} from "../../lib/access/permissions.ts";
+import type { AccessControl, Caller } from "../../lib/access/permissions.ts";
 import type { AgentWithEndpoints } from "../../lib/parts/http/http_port.ts";
 import { loadEndpoints } from "../../lib/parts/list.ts";
 import type { DoctorReport } from "../../lib/parts/why/check.ts";
@@ -194,8 +190,7 @@ function fakeAnswers(agent: FakeTarget): AgentRpcHandlers {
       get configPaths() {
         return agent.pluginsReport().configPaths;
       },
-      recentMetrics: (permissions: Permissions) =>
-        agent.recentMetrics(permissions),
+      recentMetrics: () => agent.recentMetrics(),
       reportSeeds: () => agent.reportSeeds(),
       reload: () => agent.reload(),
     },
@@ -437,7 +432,7 @@ export class FakeTarget implements RpcTarget, AgentWithEndpoints {
     return this.statistics;
   }
 
-  recentMetrics(_permissions: Permissions): RpcMetricsReport {
+  recentMetrics(): RpcMetricsReport {
     return this.metricsReport;
   }
 

@@ -27,7 +27,7 @@ export const part: LoadedPart<
     });
     return {
       service: {
-        report: (shown) => telemetry.report(shown),
+        report: () => telemetry.report(),
         async exportAs(nodeName) {
           const { exportMetrics } = await import("./otel.ts");
           return exportMetrics(metrics, nodeName);

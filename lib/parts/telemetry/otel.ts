@@ -13,7 +13,6 @@
  */
 
 import type { Metric, MetricKind, Metrics } from "../../kit/metrics.ts";
-import { publicMetricName } from "../../access/command_line.ts";
 
 /** The parts of OpenTelemetry's `Meter` that we use. */
 interface Meter {
@@ -90,13 +89,15 @@ type Recorder = (value: number) => void;
  */
 function recorderOf(meter: Meter, metric: Metric, node: string): Recorder {
   const { kind, unit, meaning, labels } = metric;
-  const shown = publicMetricName(metric.name);
-  const name = shown.replace(REFUSED_IN_NAMES, "_").slice(0, NAME_LENGTH_MAX);
+  const name = metric.name.replace(REFUSED_IN_NAMES, "_").slice(
+    0,
+    NAME_LENGTH_MAX,
+  );
   const options = { description: meaning, unit: UNITS[unit] };
   const instrument = meter[CREATORS[kind]](name, options);
   const attributes = {
     ...labels,
-    ...(name !== shown && { metric: asciiText(shown) }),
+    ...(name !== metric.name && { metric: asciiText(metric.name) }),
     node: asciiText(node),
   };
   return kind === "counter"

@@ -86,18 +86,14 @@ export class RecentMetrics {
     tally.lastMs = nowMs;
   }
 
-  /**
-   * All finished intervals, oldest first.
-   *
-   * @param shown maps the name of a metric to the name that this client may see
-   */
-  report(shown = (name: string): string => name): RpcMetricsReport {
+  /** All finished intervals, oldest first. */
+  report(): RpcMetricsReport {
     // After a minute without values, older intervals are still in the list.
     const running = this.#intervalAt(this.#nowMs());
     const oldestMs = running.startMs - (INTERVALS_MAX - 1) * INTERVAL_MS;
     const intervals = this.#intervals
       .filter((each) => each !== running && each.startMs >= oldestMs)
-      .map((each) => this.#reportOf(each, shown));
+      .map((each) => this.#reportOf(each));
     return { startedMs: this.#startedMs, intervals };
   }
 
@@ -112,14 +108,10 @@ export class RecentMetrics {
 
   #reportOf(
     { startMs, tallies }: Interval,
-    shown: (name: string) => string,
   ): RpcMetricsInterval {
     const metrics = [...tallies.values()].map((tally): RpcMetricTally => {
       const { metric, count, sum, min, max, deviation, last, lastMs } = tally;
-      const seen = shown(metric.name);
-      const name = this.#names.of(
-        seen === metric.name ? metric : { ...metric, name: seen },
-      );
+      const name = this.#names.of(metric);
       const { kind } = metric;
       return { kind, name, count, sum, min, max, deviation, last, lastMs };
     }).sort((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind));

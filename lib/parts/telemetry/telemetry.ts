@@ -109,8 +109,8 @@ export class Telemetry implements AsyncDisposable {
   }
 
   /** The metrics of the last minute; see `RecentMetrics.report`. */
-  report(shown?: (name: string) => string): RpcMetricsReport {
-    return this.#recent.report(shown);
+  report(): RpcMetricsReport {
+    return this.#recent.report();
   }
 
   /** Sends the waiting lines, for at most 200 ms, and closes the connections. */

@@ -20,7 +20,7 @@ joins.add(2);
 members.set(5);
 delay.record(40);
 metrics.counter("serf.events.deploy: größer").add();
-metrics.sample("agent.invoke.notify --token=k3y").record(1);
+metrics.sample("agent.invoke.notify ...").record(1);
 end();
 `;
 

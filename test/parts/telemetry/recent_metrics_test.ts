@@ -62,16 +62,6 @@ Deno.test("metricsText() formats finished intervals like HashiCorp's Serf", () =
   ]);
 });
 
-Deno.test("RecentMetrics shows readers the names that they may see", () => {
-  const stage = new Stage();
-  stage.record(0, JOIN, 1);
-  stage.nowMs += 10_000;
-  const names = [() => "hidden", undefined].map((shown) =>
-    stage.recent.report(shown).intervals[0]?.metrics[0]?.name
-  );
-  assert.deepEqual(names, ["serf-agent.hidden", "serf-agent.serf.member.join"]);
-});
-
 Deno.test("RecentMetrics keeps a minute, including the current interval", () => {
   const stage = new Stage();
   const starts = () =>

@@ -16,7 +16,6 @@
  * Source: Prometheus, "Exposition formats" and "Metric and label naming".
  */
 
-import { shownMetricName } from "../../../access/command_line.ts";
 import type { Metric, Reading } from "../../../kit/metrics.ts";
 import { VERSION } from "../../../kit/version.ts";
 import {
@@ -45,7 +44,7 @@ export function addMetrics(app: App): void {
     about: "Read all metrics, in the text format of Prometheus",
     scope: "read",
     types: [PROMETHEUS_TYPE],
-  }, async ({ caller, ask }) => ({
+  }, async ({ ask }) => ({
     headers: { "Content-Type": PROMETHEUS_TYPE },
     body: prometheusText(
       [
@@ -54,7 +53,6 @@ export function addMetrics(app: App): void {
         ...await certificateReadings(app.agent.certificates),
         ...app.agent.metrics.read(),
       ],
-      (name) => shownMetricName(name, caller.permissions),
     ),
   }));
 }
@@ -165,16 +163,13 @@ const OTHERS: readonly string[] = ["serf.events_other", "serf.queries_other"];
 
 /**
  * Formats metrics for Prometheus. Series with the same name and labels are added up.
- *
- * @param shown returns the name of a metric as this caller may see it
  */
 export function prometheusText(
   readings: readonly Reading[],
-  shown: (name: string) => string = (name) => name,
 ): string {
   const families = new Map<string, Family>();
   for (const reading of readings) {
-    const metric = { ...reading.metric, name: shown(reading.metric.name) };
+    const { metric } = reading;
     if (OTHERS.includes(metric.name)) continue;
     const { name, labels, help, factor } = describe(metric);
     const type = metric.kind === "sample" ? "summary" : metric.kind;
