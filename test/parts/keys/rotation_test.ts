@@ -81,6 +81,8 @@ Deno.test("nextStep() counts a step when it is also in the files", () => {
     stepFor([NEW], [NEW, OLD]),
     { kind: "remove", key: OLD, members: ["b"] },
   );
+  // A real member cannot name a key that only its file has.
+  assert.deepEqual(stepFor([NEW], [NEW]), { kind: "save", members: ["b"] });
   // The way back needs nothing that the file lacks.
   const back = { ...RECORD, to: OLD, from: [NEW] };
   const files = new Map([["b", { keyring: [OLD], why: "disk full" }]]);

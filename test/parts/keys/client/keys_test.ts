@@ -192,6 +192,20 @@ Deno.test("run() gives up at a member that cannot follow, and says why", async (
   }
 });
 
+Deno.test("run() fails while a file keeps the old key, and ends once that is saved", async () => {
+  const file = { has: [0], trouble: "full" };
+  const { rotate } = clusterOf({
+    a: { keys: [B, A], habits: { ...OURS } },
+    b: { keys: [B, A], habits: { file } },
+  });
+  assert.deepEqual(await rotate(), ["settle,remove,save", "save", [
+    "b",
+    "full",
+  ]]);
+  file.trouble = "";
+  assert.deepEqual(await rotate(), ["done"]);
+});
+
 Deno.test("run() counts the wait before a removal from when all members use the new key", async () => {
   const { client, clock, rotate } = clusterOf({ a: { keys: [A] } });
   const { useKey } = client;
