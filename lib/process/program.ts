@@ -29,7 +29,11 @@ import {
   feedProgram,
   ProgramOutput,
 } from "./program_io.ts";
-import { systemErrorText } from "../system/system_error.ts";
+import {
+  isShortage,
+  isSystemError,
+  systemErrorText,
+} from "../system/system_error.ts";
 import {
   otherDirectoryFor,
   WorkingDirectoryError,
@@ -95,12 +99,15 @@ export class ProgramStartError extends Error {
   readonly reason: string;
   /** Whether there is no such program. */
   readonly isMissing: boolean;
+  /** Whether processes, descriptors or memory have run out, so that a later start may work. */
+  readonly isShortage: boolean;
 
   constructor(path: string, cause: unknown) {
     const reason = startReason(cause);
     super(`fork/exec ${path}: ${reason}`, { cause });
     this.reason = reason;
     this.isMissing = cause instanceof Deno.errors.NotFound;
+    this.isShortage = isShortage(cause) || isSystemError(cause, "EAGAIN");
   }
 }
 

@@ -1,6 +1,7 @@
 /** The report of a check, as the RPC port and the HTTP API return it. */
 
 import {
+  flag,
   object,
   oneOf,
   optional,
@@ -31,6 +32,9 @@ export const CHECK = object({
   checked: optional(text("When it had its last result")),
   level: optional(oneOf(LEVELS, "The last result")),
   output: text("The output of the last result"),
+  shortage: optional(
+    flag("Set if the agent has lacked processes, files or memory to run it"),
+  ),
 });
 
 export type CheckReport = ValueOf<typeof CHECK>;

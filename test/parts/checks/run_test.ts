@@ -7,6 +7,7 @@ import type { CheckResult } from "../../../lib/parts/checks/check.ts";
 import { readCheck } from "../../../lib/parts/checks/entry.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import { tempFolder } from "../../tools/folder.ts";
+import { run as runTool } from "../../tools/run.ts";
 import { until } from "../../tools/until.ts";
 import { HeldTimers } from "../../agent/held_timers.ts";
 import { rawCheck } from "./timeline.ts";
@@ -234,4 +235,43 @@ Deno.test("a program that cannot start is named whole only if it exists", {
     /\/health check: permission denied$/,
   );
   assert.doesNotMatch(await outputOf("health -pk3y"), /k3y/);
+});
+
+Deno.test("a check without descriptors is critical, and names the shortage", {
+  ignore: Deno.build.os === "windows",
+}, async () => {
+  await using server = serve(`HTTP/1.1 200 OK\r\n${EMPTY}`);
+  await using silent = serve();
+  const specs = [
+    { exec: "true" },
+    { exec: ["true"] },
+    { http: server.url },
+    { tcp: new URL(silent.url).host },
+  ].map((fields) => readCheck(rawCheck({ name: "web", ...fields })));
+  const module = import.meta.resolve("../../../lib/parts/checks/run.ts");
+  const program = `
+    import { runCheck } from ${JSON.stringify(module)};
+    const runAll = () => Promise.all(${JSON.stringify(specs)}
+      .map((spec) => runCheck(spec, new AbortController().signal)));
+    const before = await runAll();
+    const files = [];
+    try {
+      while (true) files.push(Deno.openSync("/dev/null"));
+    } catch {}
+    console.log(JSON.stringify([before, await runAll()]));
+    Deno.exit();`;
+  const { stdout } = await runTool([
+    ...["sh", "-c", 'ulimit -n 256 && exec "$@"', "sh"],
+    ...[Deno.execPath(), "eval", "--quiet", "--ext=ts", program],
+  ]);
+  const [before, after]: CheckResult[][] = JSON.parse(stdout);
+  assert.deepEqual(
+    before?.map(({ level }) => level),
+    specs.map(() => "passing"),
+  );
+  assert.equal(after?.length, specs.length);
+  for (const { level, output, isShortage } of after) {
+    assert.deepEqual([level, isShortage], ["critical", true], output);
+    assert.match(output, /^Not run, for lack of .*too many open files$/);
+  }
 });

@@ -187,6 +187,18 @@ Deno.test("a healthy cluster passes all checks", () => {
   assert.equal(checks[0]?.text, "1 member answers over UDP");
 });
 
+Deno.test("a check that could not run is not blamed on the service", () => {
+  const adviceFor = (shortage: boolean) => {
+    const services = [{ name: "web", level: "critical", output: "", shortage }];
+    const { checks } = examine({ ...HEALTHY, services });
+    const found = checks.find(({ name }) => name === "services");
+    assert.equal(found?.level, "fail");
+    return found.advice;
+  };
+  assert.match(adviceFor(false), /^Repair the service/);
+  assert.match(adviceFor(true), /^Find what uses up the machine's processes/);
+});
+
 Deno.test("an advertised address is blamed if all answers are lost", () => {
   const { checks } = examine({
     ...HEALTHY,
