@@ -278,8 +278,11 @@ export class FileCycle {
         !isSame(before, good) && !isSame(text, good) &&
         !await writer.isRefused(before);
       await backup?.save(good);
-      outcome.hasUndoneEdit = await writer.replaceChecked(text, before);
-      await this.#backup?.reserveRoom(text);
+      outcome.hasUndoneEdit = await writer.replaceChecked(
+        text,
+        before,
+        async (candidate) => await this.#backup?.reserveRoom(candidate, text),
+      );
       this.#stuck &&= {};
       if (backup !== undefined) this.#edit = keepsEdit ? before : undefined;
       return { text, before };

@@ -67,11 +67,13 @@ export class FileWriter {
 
   /**
    * @param before the content from which `text` was rendered
+   * @param prepare as for `replace`
    * @returns whether it has overwritten somebody's change
    */
   async replaceChecked(
     text: FileContent,
     before: FileContent | undefined,
+    prepare?: TargetOptions["check"],
   ): Promise<boolean> {
     const plugin = this.#plugin;
     const { file, blockName } = plugin;
@@ -85,7 +87,7 @@ export class FileWriter {
       if (blockName !== undefined && !isSame(await readTarget(file), before)) {
         throw new PluginError(`${file} was edited meanwhile; trying again`);
       }
-    });
+    }, prepare);
     this.failure = undefined;
     this.isOwnFile = true;
     return undoesEdit;
@@ -107,18 +109,24 @@ export class FileWriter {
     return isRefused;
   }
 
-  /** @throws {PluginError} if it fails; the old file is then unchanged */
+  /**
+   * @param prepare called with the candidate just before it replaces the file
+   * @throws {PluginError} if it fails; the old file is then unchanged
+   */
   async replace(
     content: FileContent,
     check?: TargetOptions["check"],
+    prepare?: TargetOptions["check"],
   ): Promise<void> {
     const { blockName } = this.#plugin;
     await installFile(this.#plugin, content, {
       // Root keeps the original of a file that it writes.
       check: async (candidate) => {
         await check?.(candidate);
-        if (blockName !== undefined || this.isOwnFile) return;
-        await keepOriginal(this.#places, content);
+        if (blockName === undefined && !this.isOwnFile) {
+          await keepOriginal(this.#places, content);
+        }
+        await prepare?.(candidate);
       },
       beforeChange: this.#beforeChange,
     });
