@@ -111,9 +111,10 @@ export class Machines implements ClusterObserver {
     if (node.engine !== engine) return;
     this.#cluster.after(CHECK_INTERVAL_MS, () => this.#check(node, follower));
     if (!node.isServing || engine.state !== "alive") return;
-    const { hasOthers: hasMembers, swim: { isAnswered } } = engine;
+    const { hasOthers: hasMembers, swim: { isAnswered, hasStreamAck } } =
+      engine;
     const step = watch.check(
-      { current, isAnswered, hasMembers },
+      { current, isAnswered, hasStreamAck, hasMembers },
       this.#clockMs(node),
     );
     if (step?.kind === "move") this.#move(node, follower, step);
