@@ -17,7 +17,7 @@ export interface OpenPort {
 
 /** The gossip port. Other member-to-member ports share its address and its keys. */
 export interface GossipPort {
-  /** The address as it is configured. */
+  /** The address as it is configured, or the one that the agent takes from its interface. */
   readonly bind: string;
   /** `undefined` if `bind` cannot be resolved. */
   readonly at: HostPort | undefined;

@@ -37,6 +37,8 @@ const CLOCK_MONOTONIC = 1n;
 /** Bytes of a name in a sockaddr_un, a NUL at the end included. */
 const PATH_BYTES_MAX = 108;
 
+/** systemd's default for `TimeoutStartSec`, ms. */
+const START_TIMEOUT_MS = 90_000;
 /** How many heartbeats are sent within one `WatchdogSec`. */
 const BEATS_PER_LIMIT = 4;
 /** The node counts as stuck if its timer is overdue by this fraction of `WatchdogSec`. */
@@ -107,6 +109,20 @@ export class ServiceNotifier implements Disposable {
     const { socket } = this.#libc.symbols;
     this.#socket = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (this.#socket < 0) throw new Error("cannot create a socket");
+  }
+
+  /**
+   * Shows `reason` in `systemctl status` until the result is disposed of. The rest of the start
+   * still gets systemd's default time.
+   */
+  delayStart(reason: string, delayMs: number): Disposable {
+    const micros = (delayMs + START_TIMEOUT_MS) * 1_000;
+    this.#notify(`STATUS=${reason}\nEXTEND_TIMEOUT_USEC=${micros}`).catch(
+      reportError,
+    );
+    return {
+      [Symbol.dispose]: () => void this.#notify("STATUS=").catch(reportError),
+    };
   }
 
   /**

@@ -30,8 +30,9 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   "config/settings.ts": ["encryptKey"],
   "likely_problems.ts": ["keyringFile"],
   "reload.ts": ["encryptKey", "keyringFile"],
-  // A drain is stored beside the snapshot.
+  // A drain is stored beside the snapshot, and so is a wait for DHCP, before any part is open.
   "tags/own_drain.ts": ["snapshotPath"],
+  "wait_for_dhcp.ts": ["snapshotPath"],
 };
 
 /** This file lists the keys of HashiCorp's agent, whichever part has them here. */

@@ -96,6 +96,12 @@ const PROGRAMS = {
     use: "a name server that follows the members",
     isInstalled: true,
   },
+  dhcpcd: {
+    // Unlike the package `dhcpcd`, it has no service.
+    debian: "dhcpcd-base",
+    use: "a machine that boots",
+    isInstalled: true,
+  },
   "dnsmasq.service": {
     debian: "dnsmasq",
     file: "/lib/systemd/system/dnsmasq.service",

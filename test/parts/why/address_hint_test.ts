@@ -1,4 +1,4 @@
-/** `why` and `doctor` name an announced loopback address: whole agents in virtual time. */
+/** `why` and `doctor` name an announced address that cannot work: whole agents in virtual time. */
 
 import assert from "node:assert/strict";
 import {
@@ -64,5 +64,25 @@ testVirtual(
     await cluster.until("web fails", () => isListed(lb, "failed"));
     assert.doesNotMatch(await said(lb, "why", "web"), /loopback/);
     assert.doesNotMatch(await said(lb, "doctor"), /loopback/);
+  },
+);
+
+testVirtual(
+  "members that share an address are named first",
+  async (cluster) => {
+    const [lb, web] = await cluster.start(["lb", "web"]);
+    await web.stop("SIGINT");
+    await web.restart({ advertise: lb.machine.ip });
+    await cluster.until("web is back", () => isListed(lb, "alive"));
+    const shared = "Most likely: lb, web share the address .* set `bind`";
+    assert.match(await said(lb, "why", "web"), new RegExp(`^${shared}`));
+    assert.match(await said(lb, "doctor"), new RegExp(`FAIL udp ${shared}`));
+
+    await web.stop("SIGINT");
+    await web.restart({ advertise: web.machine.ip });
+    await cluster.pause(60_000);
+    assert.ok(await isListed(lb, "alive"));
+    assert.doesNotMatch(await said(lb, "why", "web"), /share the address/);
+    assert.doesNotMatch(await said(lb, "doctor"), /share the address/);
   },
 );
