@@ -8,10 +8,11 @@
 import assert from "node:assert/strict";
 import { FakeSystemd } from "../agent/fake_systemd.ts";
 import { tempFolder } from "../tools/folder.ts";
-import { lacksNamespaces, Namespace } from "../tools/network/namespace.ts";
+import { Namespace } from "../tools/network/namespace.ts";
 import { Network } from "../tools/network/network.ts";
+import { lacksUptimes, withUptime } from "../tools/network/uptime.ts";
 import { Process, READY, type SerfProcess } from "../tools/process.ts";
-import { lacks, lacksAbility } from "../tools/programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { SERF } from "../tools/serf.ts";
 import { until, untilTrue } from "../tools/until.ts";
 
@@ -22,19 +23,6 @@ const DOCKER_BRIDGE = [
 ];
 /** The flags of `unshare` that make a command process 1. */
 const OWN_PROCESSES = ["-p", "-f", "--kill-child", "--mount-proc"];
-
-/** The words before a command that is to see this uptime. */
-function withUptime(seconds: number): string[] {
-  return ["unshare", "-T", `--boottime=${seconds - Deno.osUptime()}`];
-}
-
-function lacksBoots(): boolean {
-  if (lacksNamespaces() || lacks("unshare")) return true;
-  const [program = "", ...args] = [...withUptime(5), "cat", "/proc/uptime"];
-  const { stdout } = new Deno.Command(program, { args }).outputSync();
-  const seconds = parseInt(new TextDecoder().decode(stdout));
-  return lacksAbility("time namespaces", seconds < 60);
-}
 
 /** Starts an agent as a boot does. */
 function boot(
@@ -93,7 +81,7 @@ const DHCP_SERVER = [
 
 Deno.test({
   name: "an agent that boots before its DHCP lease advertises that lease",
-  ignore: lacksBoots() || lacks("dnsmasq", "dhcpcd", "nft"),
+  ignore: lacksUptimes() || lacks("dnsmasq", "dhcpcd", "nft"),
   async fn() {
     await using network = new Network({ subnet: "10.0.0" });
     const router = network.add("router", { host: 1 });
@@ -137,7 +125,7 @@ Deno.test({
 
 Deno.test({
   name: "the wait also covers an interface, and Docker's bridge",
-  ignore: lacksBoots(),
+  ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
     using folder = tempFolder();
@@ -158,7 +146,7 @@ Deno.test({
 
 Deno.test({
   name: "signals end the wait with the exit codes of a running agent",
-  ignore: lacksBoots(),
+  ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
     // A link-local address is reason enough to wait.
@@ -178,7 +166,7 @@ Deno.test({
 
 Deno.test({
   name: "only a booting machine that lacks its IPv4 address waits",
-  ignore: lacksBoots() || lacks("script"),
+  ignore: lacksUptimes() || lacks("script"),
   async fn() {
     await using network = new Network();
     const web = ipv6Machine(network);
@@ -209,7 +197,7 @@ Deno.test({
 
 Deno.test({
   name: "a machine without IPv4 waits only once in a boot",
-  ignore: lacksBoots(),
+  ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
     using folder = tempFolder({ "snapshot.boot": "an earlier boot\n" });
@@ -251,7 +239,7 @@ Deno.test({
 
 Deno.test({
   name: "doctor says if a start would now choose another address",
-  ignore: lacksBoots(),
+  ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
     const [lb, web] = [network.add("lb"), ipv6Machine(network)];
@@ -279,7 +267,7 @@ Deno.test({
 
 Deno.test({
   name: "agents at Docker's bridge are told so, and leave it for a late lease",
-  ignore: lacksBoots(),
+  ignore: lacksUptimes(),
   async fn() {
     await using network = new Network({ subnet: "10.0.0" });
     const [lb, web] = [network.add("lb"), ipv6Machine(network)];
@@ -302,12 +290,18 @@ Deno.test({
       explain: network.explain,
     };
     await untilTrue(
-      "web has failed",
-      () => lb.output.includes("EventMemberFailed: web"),
+      "web joins",
+      () => lb.output.includes("Join: web"),
+      waiting,
+    );
+    // It would fail by itself too, but only after half a minute.
+    web.processes[0]?.signal("SIGSTOP");
+    await untilTrue(
+      "web fails",
+      () => lb.output.includes("Failed: web"),
       waiting,
     );
     const shared = /lb, web share the address 172\.17\.0\.1:7946.*\n.*`bind`/;
-    // The members alternate between alive and failed, and the verdict may lag for a moment.
     for (const args of [["why", "web"], ["doctor"]]) {
       await untilTrue(`${args[0]} names the address`, async () => {
         const text = await said(...args);
@@ -315,6 +309,7 @@ Deno.test({
       }, waiting);
     }
 
+    web.processes[0]?.signal("SIGCONT");
     lb.ip("addr add 10.0.0.1/24 dev eth0");
     web.ip("addr add 10.0.0.2/24 dev eth0");
     await untilTrue(

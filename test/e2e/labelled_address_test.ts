@@ -1,7 +1,7 @@
 /** Machines with Docker's bridge, whose only address on the network has a label. */
 
-import { lacksNamespaces } from "../tools/network/namespace.ts";
 import { Network } from "../tools/network/network.ts";
+import { lacksUptimes, withUptime } from "../tools/network/uptime.ts";
 
 const CASES = [
   { name: "own", label: "eth0:1", flags: [], chosen: "10.79.0.1" },
@@ -17,7 +17,7 @@ const CASES = [
 for (const { name, label, flags, chosen } of CASES) {
   Deno.test({
     name: `with ${[label, ...flags].join(" ")}, an agent advertises ${chosen}`,
-    ignore: lacksNamespaces(),
+    ignore: lacksUptimes(),
     async fn() {
       await using network = new Network();
       const machine = network.add(name);
@@ -27,7 +27,9 @@ for (const { name, label, flags, chosen } of CASES) {
         "link set dev guest up",
         "addr add 172.17.0.1/16 dev docker0",
       );
-      const agent = machine.start(["agent", `-node=${name}`, ...flags]);
+      const agent = machine.start(["agent", `-node=${name}`, ...flags], {
+        through: withUptime(3_600),
+      });
       await agent.says(`EventMemberJoin: ${name} ${chosen}`);
     },
   });
