@@ -15,8 +15,8 @@
  * When a line is lost, because a write failed or too many lines waited, the store
  * is *behind*: later lines are useless without the lost one. They are dropped until
  * the engine has been asked for the whole snapshot and that is written. After an
- * error this is tried immediately, then every 30 s, and once more when the store
- * closes. A failed replacement loses nothing but is also repeated.
+ * error this is tried immediately, then every 30 s until it succeeds, and once more when the
+ * store closes. A failed replacement loses nothing but is also repeated.
  *
  * The same happens when another program has deleted, replaced or changed the file,
  * which is checked before each write and every 30 s. Its changes are overwritten,
@@ -221,6 +221,8 @@ export class SnapshotStore {
       await this.#perform(work);
       clearTimeout(stuckTimer);
       this.#isStuck = false;
+      // Events whose lines are lost wait for the replacement that follows.
+      if (this.#isBehind && this.#waiting.length > 0) continue;
       this.#settled = mark;
       this.#owner?.onWritten?.();
     }
@@ -275,6 +277,9 @@ export class SnapshotStore {
     }
     this.#owesReplacement = false;
     if (wasRecovering) {
+      // On a full disk, the room that a compaction has made can be used up within seconds.
+      clearTimeout(this.#backoff);
+      this.#backoff = undefined;
       this.#log(
         "INFO",
         "Finished compaction, successfully recovered from error state",

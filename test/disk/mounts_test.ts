@@ -68,6 +68,14 @@ Deno.test({
     assert.equal(Deno.readTextFileSync(path), "clock: 1\n");
     await disk.append(utf8Bytes("clock: 3\n"));
     assert.equal(Deno.readTextFileSync(path), "clock: 1\nclock: 3\n");
+    // Without room for a copy, the file gets a longer and a shorter summary in place.
+    small.fill();
+    for (const text of ["clock: 4\n".repeat(9), "clock: 5\n"]) {
+      await disk.replace(utf8Bytes(text));
+      await disk.append(utf8Bytes("leave\n"));
+      assert.equal(Deno.readTextFileSync(path), `${text}leave\n`);
+      assert.equal(await disk.change(), undefined);
+    }
     disk.close();
   },
 });

@@ -214,23 +214,40 @@ Deno.test("SnapshotStore tries again after its interval, and logs each error onc
   await bench.store.close();
 });
 
-Deno.test("SnapshotStore makes no second attempt within the interval, even after a success", async () => {
+Deno.test("SnapshotStore waits for its interval only after an attempt that has failed", async () => {
   const bench = new Bench();
   bench.disk.failsToAppend = true;
   bench.append("a\n");
   await bench.logged(FINISHED);
   bench.append("b\n");
-  await until(
-    "a second complaint",
-    () => bench.log.filter((line) => line.startsWith(FAILED)).length === 2,
-  );
-  assert.equal(bench.requests, 1);
-  assert.equal(bench.disk.text, "a\n");
+  await bench.wrote("a\nb\n");
+  bench.disk.failsToReplace = true;
+  bench.append("c\n");
+  await until("a failure", () => /Compaction failed/.test(bench.log.join()));
+  bench.append("d\n");
+  assert.equal(bench.requests, 3);
   // The end does not wait for the interval.
-  bench.disk.failsToAppend = false;
+  bench.disk.failsToReplace = false;
   await bench.store.close();
-  assert.equal(bench.disk.text, "a\nb\n");
-  assert.equal(bench.requests, 2);
+  assert.equal(bench.disk.text, "a\nb\nc\nd\n");
+  assert.equal(bench.requests, 4);
+});
+
+Deno.test("an event whose line cannot be appended waits for the replacement", async () => {
+  const bench = new Bench();
+  const { disk, store } = bench;
+  const replace = disk.replace.bind(disk);
+  let wasWritten: boolean | undefined;
+  disk.failsToAppend = true;
+  bench.append("a\n");
+  const { mark } = store;
+  disk.replace = (contents) => {
+    wasWritten = store.isWritten(mark);
+    return replace(contents);
+  };
+  await until("the event may run", () => store.isWritten(mark));
+  assert.deepEqual([wasWritten, disk.text], [false, "a\n"]);
+  await store.close();
 });
 
 Deno.test("SnapshotStore writes no line after a gap, and flushes important ones", async () => {
