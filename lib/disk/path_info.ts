@@ -15,7 +15,23 @@ export async function isSameFile(a: string, b: string): Promise<boolean> {
   return a === b || await pathWithoutLinks(a) === await pathWithoutLinks(b);
 }
 
-/** Returns the permission bits of a file, or `undefined` if it is missing, and on Windows. */
+/**
+ * Returns `undefined` only if there is no such file.
+ *
+ * @throws {Error} the system's error
+ */
+export async function statIfThere(
+  path: string,
+): Promise<Deno.FileInfo | undefined> {
+  try {
+    return await Deno.stat(path);
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return undefined;
+    throw error;
+  }
+}
+
+/** Returns the permission bits of a file, or `undefined` if they are unknown, as on Windows. */
 export async function modeOf(path: string): Promise<number | undefined> {
   // On Windows, Deno reports a synthetic mode that ignores the file's access control list.
   if (Deno.build.os === "windows") return undefined;
@@ -26,9 +42,11 @@ export async function modeOf(path: string): Promise<number | undefined> {
 /**
  * Gives a new file the owner and the group of the file that it is about to replace, as far as the
  * system allows: only root may change the owner.
+ *
+ * @throws {Error} the system's error if the old file cannot be examined
  */
 export async function inheritOwner(old: string, next: string): Promise<void> {
-  const info = await Deno.stat(old).catch(() => undefined);
+  const info = await statIfThere(old);
   if (info === undefined) return;
   await Deno.chown(next, null, info.gid).catch(() => {});
   await Deno.chown(next, info.uid, null).catch(() => {});

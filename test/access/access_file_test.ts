@@ -154,3 +154,21 @@ Deno.test("writeTokensFile() lets only the owner read a new file", {
   await writeTokensFile(folder.at("tokens"), [ENTRY]);
   assert.equal((Deno.statSync(folder.at("tokens")).mode ?? 0) & 0o777, 0o600);
 });
+
+Deno.test("writeTokensFile() does not take a file that it cannot examine for a new one", async () => {
+  using folder = tempFolder({ tokens: "[]" });
+  const { stat } = Deno;
+  Deno.stat = (path) =>
+    path === folder.at("tokens")
+      ? Promise.reject(new Error("Input/output error (os error 5)"))
+      : stat(path);
+  try {
+    await assert.rejects(
+      writeTokensFile(folder.at("tokens"), [ENTRY]),
+      /input/,
+    );
+  } finally {
+    Deno.stat = stat;
+  }
+  assert.equal(folder.read("tokens"), "[]");
+});

@@ -19,7 +19,7 @@ import { renderJson } from "../../kit/json_writer.ts";
 import { quoteText } from "../../kit/quote.ts";
 import { TextSyntaxError } from "../../kit/text_file.ts";
 import { replaceFile } from "../../disk/atomic_file.ts";
-import { inheritOwner, modeOf } from "../../disk/path_info.ts";
+import { inheritOwner, statIfThere } from "../../disk/path_info.ts";
 import { readUserFile } from "../../disk/read_user_file.ts";
 import { SettingError } from "../../system/start_error.ts";
 import { fileErrorText } from "../../system/system_error.ts";
@@ -94,7 +94,7 @@ export async function writeTagsFile(
   tags: ReadonlyMap<string, string>,
 ): Promise<void> {
   try {
-    const mode = await modeOf(path) ?? NEW_FILE_MODE;
+    const mode = ((await statIfThere(path))?.mode ?? NEW_FILE_MODE) & 0o777;
     await replaceFile(path, utf8Bytes(renderJson(tags)), {
       mode,
       prepare: (temporary) => inheritOwner(path, temporary),

@@ -12,7 +12,11 @@
  * With an ACL, the group's permission bits are its mask, which limits all named users and groups.
  */
 
-import { modeOf, pathWithoutLinks } from "../../../disk/path_info.ts";
+import {
+  modeOf,
+  pathWithoutLinks,
+  statIfThere,
+} from "../../../disk/path_info.ts";
 import { directoryOf } from "../../../disk/paths.ts";
 import { failureText, runProgram } from "../../../process/program.ts";
 import { systemTool } from "../../../platform/children.ts";
@@ -77,17 +81,6 @@ export async function isPublic(
     if ((mode & ALL_SEARCH) !== ALL_SEARCH) return false;
   }
   return true;
-}
-
-export async function statIfThere(
-  path: string,
-): Promise<Deno.FileInfo | undefined> {
-  try {
-    return await Deno.stat(path);
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined;
-    throw error;
-  }
 }
 
 /** Copies the owner and the group as far as that is allowed, and returns the result. */
