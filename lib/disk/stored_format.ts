@@ -22,7 +22,8 @@
  */
 
 import { VERSION } from "../kit/version.ts";
-import { fileErrorText } from "../system/system_error.ts";
+import { fileErrorText, isPassingError } from "../system/system_error.ts";
+import { readAgain } from "./read_again.ts";
 
 const FORMAT = 1;
 /** The fields that state the format in a JSON file. */
@@ -83,6 +84,8 @@ export async function setAside(path: string): Promise<string> {
  *
  * @param decode returns `undefined` for what it cannot read
  * @param warn gets a sentence about a file that was set aside
+ * @param options.mayWait whether the caller tries again after an error that may pass. The file then
+ *   stays, and the error is thrown
  * @returns `undefined` if there is no file, or none that can be read
  * @throws {Error} the system's error if it can neither be read nor set aside
  */
@@ -90,16 +93,18 @@ export async function readReplicated<T>(
   path: string,
   decode: (text: string) => T | undefined,
   warn: (text: string) => void,
+  { mayWait = false }: { readonly mayWait?: boolean } = {},
 ): Promise<T | undefined> {
   let reason: string;
   try {
-    const text = await Deno.readTextFile(path);
+    const text = await readAgain(() => Deno.readTextFile(path));
     refuseNewer(path, text);
     const value = decode(text);
     if (value !== undefined) return value;
     reason = `${path} is damaged`;
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return undefined;
+    if (mayWait && isPassingError(error)) throw error;
     reason = error instanceof NewerFileError
       ? error.reason
       : fileErrorText("open", path, error);

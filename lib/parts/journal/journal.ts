@@ -24,6 +24,7 @@
 
 import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import { parseDurationOrDays } from "../../kit/duration.ts";
+import { monotonicMs } from "../../system/clock.ts";
 import { newRunId } from "../../system/entropy.ts";
 import { yieldToSockets } from "../../system/cooperative_scheduler.ts";
 import type { RpcEventPage, RpcEventRequest } from "../../rpc/protocol.ts";
@@ -35,6 +36,7 @@ import {
 } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
 import { eventMemberJson, timeText } from "../../views/member_json.ts";
+import { RecordAges } from "./ages.ts";
 import type { JournalDisk } from "./disk.ts";
 import type { StoredRecord } from "./runs.ts";
 
@@ -154,6 +156,8 @@ export interface JournalPage {
 
 export interface JournalOptions {
   now(): number;
+  /** See `JournalClocks`; the default is the monotonic clock. */
+  steadyMs?(): number;
   /** The storage on disk; absent if the journal is kept only in memory. */
   readonly disk?: JournalDisk | undefined;
 }
@@ -167,6 +171,7 @@ export class Journal {
    * The id of this run of the agent, with which the ids of new records begin.
    */
   readonly #run: string;
+  readonly #ages: RecordAges;
   /** The newest records, oldest first, without gaps in their numbers. */
   readonly #recent: RecentRecord[] = [];
   /** The estimated length of the JSON of all records in `#recent`. */
@@ -177,8 +182,9 @@ export class Journal {
   #isClosed = false;
 
   constructor(options: JournalOptions) {
-    const { disk } = options;
+    const { disk, now, steadyMs = monotonicMs } = options;
     this.#options = options;
+    this.#ages = new RecordAges({ now, steadyMs });
     this.#run = disk?.runs.id ?? newRunId();
     this.#newest = disk?.written ?? 0;
     disk?.onWritten(() => this.#wake());
@@ -195,6 +201,15 @@ export class Journal {
 
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  get isOnDisk(): boolean {
+    return this.#options.disk !== undefined;
+  }
+
+  /** How long ago a record was added, even if the clock was set since; see `ages.ts`. */
+  ageMsOf({ id, atMs }: Pick<RecordedEvent, "id" | "atMs">): number {
+    return this.#ages.ageMsOf(this.numberOf(id), atMs);
   }
 
   get newestId(): string {
@@ -252,6 +267,7 @@ export class Journal {
     const number = ++this.#newest;
     const id = `${this.#run}-${number}`;
     const record = new RecentRecord(number, id, this.now(), event, note);
+    this.#ages.add(number, record.atMs);
     this.#recent.push(record);
     this.#recentLength += record.length;
     while (
@@ -333,7 +349,7 @@ export class Journal {
       // writing. The list of runs (`runs.ts`) then wrongly suggests that the
       // reader's record was lost, so we check the disk.
       const goesBack = next <= Number(number);
-      if (goesBack && await this.#isOnDisk(since, Number(number))) {
+      if (goesBack && await this.#hasRecord(since, Number(number))) {
         return Number(number) + 1;
       }
       if (next <= this.#newest + 1) return next;
@@ -353,7 +369,7 @@ export class Journal {
    * Whether the record with this number has this id, which proves that no crash
    * has deleted it.
    */
-  async #isOnDisk(id: string, number: number): Promise<boolean> {
+  async #hasRecord(id: string, number: number): Promise<boolean> {
     const limits = { end: number + 1, max: 1, lengthMax: 1, packedMax: 0 };
     const [record] = await this.#options.disk?.read(number, limits) ?? [];
     return record?.json.startsWith(`{"id":"${id}"`) ?? false;

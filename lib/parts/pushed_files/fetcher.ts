@@ -84,7 +84,7 @@ export class FileFetcher {
   async fetch(wanted: WantedFile): Promise<FetchResult> {
     const { store, metrics, warnings } = this.#tools;
     const { sha256, isInvited = false } = wanted;
-    if (store.has(sha256, wanted.size)) return { isStored: true };
+    if (store.isUsable(sha256, wanted.size)) return { isStored: true };
     const running = this.#searches.get(sha256);
     if (running !== undefined) {
       const found = await running.end;

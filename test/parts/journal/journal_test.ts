@@ -492,6 +492,7 @@ Deno.test("a journal in memory keeps its newest records, and says since when", a
     lost: 0,
     hasMore: false,
   });
+  nowMs = 0;
   for (let n = 1; n <= RECENT_MAX + 2; n++) journal.add({ n });
   const page = await journal.read({ ...all, max: 2 });
   assert.deepEqual(numbersIn(page.records), [3, 4]);
