@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import {
   fileErrorText,
+  isPassingError,
+  isShortage,
+  isSystemError,
   refusalText,
   systemErrorText,
 } from "../../lib/system/system_error.ts";
@@ -51,4 +54,21 @@ Deno.test("systemErrorText() takes Go's words from the code, in any language", (
   assert.equal(textOf("Not ready. (os error 21)"), "not ready");
   // Our own errors take over the code of their cause, and keep their message.
   assert.equal(textOf("Failed to join", "ECONNREFUSED"), "Failed to join");
+});
+
+Deno.test("an error without a code is known by its number", {
+  ignore: Deno.build.os === "windows",
+}, () => {
+  // The messages of Deno 2.9 on Linux.
+  const [stale, quota, files, other] = [
+    "Stale file handle (os error 116)",
+    "Disk quota exceeded (os error 122)",
+    "Too many open files in system (os error 23)",
+    "Bad message (os error 74)",
+  ].map((text) => new Error(`${text}: readfile '/a (os error 116)'`));
+  assert.ok(isSystemError(quota, "EDQUOT") && isShortage(files));
+  assert.deepEqual(
+    [stale, quota, files, other, undefined].map(isPassingError),
+    [true, false, true, false, false],
+  );
 });
