@@ -330,3 +330,16 @@ testVirtual(
     }
   },
 );
+
+// --- The snapshot -----------------------------------------------------------------
+
+testVirtual(
+  "one failed read of the snapshot does not stop the start",
+  async (cluster) => {
+    const [a] = await cluster.start(["a", "b"], { snapshot_path: SNAPSHOT });
+    failReads(a, SNAPSHOT, { times: 1, calls: ["read"] });
+    await a.restart({ start_join: [] });
+    await cluster.spread();
+    assert.match((await a.serf("members")).stdout, /^b .*alive/m);
+  },
+);
