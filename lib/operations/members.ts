@@ -13,7 +13,6 @@ import type { Member } from "../serf/member/member.ts";
 import {
   ALONE_SECTION,
   FORGOTTEN_SECTION,
-  NO_PEERS_YET,
   UNKNOWN_TAGS_SECTION,
 } from "../parts/absent_members.ts";
 import { type ViewMember, viewMember } from "../views/member.ts";
@@ -92,13 +91,14 @@ export async function listMembers(
 /**
  * Refuses a cluster-wide operation on an agent that has not joined its cluster.
  *
- * @throws {Error} if the agent has seeds, but has not yet seen another member
+ * @throws {Error} if the agent has seeds or `-discover`, but has not yet seen another member
  */
 export async function requireCluster(
   client: Pick<RpcClient, "stats">,
 ): Promise<void> {
-  if (!(await client.stats()).has(ALONE_SECTION)) return;
-  throw new Error(`${NO_PEERS_YET}. Nothing was changed`);
+  const reason = (await client.stats()).get(ALONE_SECTION)?.get("reason");
+  if (reason === undefined) return;
+  throw new Error(`${reason}. Nothing was changed`);
 }
 
 /** Returns the restored members that any tag filter may match; see `target_members.ts`. */

@@ -157,3 +157,38 @@ for (const shared of ["bound", "default"]) {
     },
   });
 }
+
+Deno.test({
+  name:
+    "an agent refuses a rotation until it has discovered a member, but answers queries",
+  ignore: lacksNamespaces() || lacks("serf"),
+  async fn() {
+    await using network = new Network({ subnet: "10.79.5" });
+    const a = network.add("a", { host: 1 });
+    const b = network.add("b", { host: 2 });
+    const key = btoa("k".repeat(32));
+    const agent = [
+      "agent",
+      "-iface=eth0",
+      "-mdns-disable-ipv6",
+      "-discover=web",
+      `-encrypt=${key}`,
+    ];
+    const run = (...args: string[]) => a.run([...commandOf("ours"), ...args]);
+    a.start([...agent, "-node=a", "-event-handler=query:hello=echo hi"]);
+    await sees(network, a, ["a"]);
+    const refused = await run("keys", "-rotate");
+    assert.equal(refused.code, 1);
+    assert.match(refused.stdout, /has not discovered another member/);
+    assert.match((await run("query", "-results", "hello")).stdout, /hi/);
+    b.start([...agent, "-node=b"]);
+    await sees(network, a, ["a", "b"]);
+    await untilTrue(
+      "the agent is no longer alone",
+      async () => {
+        const { code, stdout } = await run("info");
+        return code === 0 && !/^alone:/m.test(stdout);
+      },
+    );
+  },
+});

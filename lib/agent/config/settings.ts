@@ -51,6 +51,7 @@ import {
   type SettingName,
   type SettingsLayer,
 } from "./table.ts";
+import type { PlainSettings } from "./agent_settings.ts";
 
 /** Gossip port of an address without a port. */
 export const DEFAULT_BIND_PORT = 7946;
@@ -361,12 +362,16 @@ export function readLogLevel(text: string): LogLevel {
   );
 }
 
-/** Whether an agent has a way to find its cluster. */
-export function hasUsableSeed(merged: MergedSettings): boolean {
-  const hasDiscovery = PART_NAMES.some((name) =>
+/** Whether an agent looks for members without seeds. */
+export function hasDiscovery(merged: PlainSettings): boolean {
+  return PART_NAMES.some((name) =>
     declarationOf(name).findsMembers && isOn(name, merged)
   );
-  return hasDiscovery ||
+}
+
+/** Whether an agent has a way to find its cluster. */
+export function hasUsableSeed(merged: MergedSettings): boolean {
+  return hasDiscovery(merged) ||
     [...merged.startJoin, ...merged.retryJoin].some((seed) =>
       schemeOf(seed) !== undefined || addressProblem(seed) === undefined
     );
