@@ -270,7 +270,7 @@ export function joinedNode(
 /** The type byte and the checksum. */
 const CRC_HEADER_BYTES = 5;
 
-function messagesIn(bytes: Uint8Array): SerfMessage[] {
+export function messagesIn(bytes: Uint8Array): SerfMessage[] {
   if (bytes[0] === MessageType.crc) {
     return messagesIn(bytes.subarray(CRC_HEADER_BYTES));
   }

@@ -20,6 +20,7 @@
 
 import type { SerfCore } from "../core.ts";
 import type { UserEvent } from "../event.ts";
+import { CLOCK_EVENT } from "../order/clock_event.ts";
 import { userMessage } from "../queues.ts";
 import type { SentEvent } from "../user_events.ts";
 
@@ -53,9 +54,12 @@ export class OwnEvents {
   /**
    * Delivers an event here, and gossips it now or after the first join.
    *
-   * @throws {RangeError} when the event is too long; nothing has changed
+   * @throws {RangeError} when the event is too long, or its name is reserved; nothing has changed
    */
   send(event: Pick<UserEvent, "name" | "payload" | "coalesce">): void {
+    if (event.name === CLOCK_EVENT.name) {
+      throw new RangeError(`the event name ${event.name} is reserved`);
+    }
     const { config, oldEventFilter, swim, userEvents } = this.#core;
     const { isSynced, awaitsState } = oldEventFilter;
     const sent = userEvents.send(event);
@@ -82,6 +86,17 @@ export class OwnEvents {
     this.#early = [];
     if (isJoiningUs) return;
     for (const sent of userEvents.sendAgain(waiting)) this.#gossip(sent);
+  }
+
+  /**
+   * Gossips a clock event, and returns its message.
+   *
+   * @throws {RangeError} if the limit for the size of events is too low even for this event
+   */
+  spreadClock(): Uint8Array {
+    const sent = this.#core.userEvents.send(CLOCK_EVENT);
+    this.#gossip(sent);
+    return sent.body;
   }
 
   #gossip({ body, message: { ltime } }: SentEvent): void {

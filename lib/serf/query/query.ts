@@ -23,6 +23,7 @@ import type { CompileExpression } from "../../selection/expression.ts";
 import type { SwimMember } from "../../swim/protocol/member.ts";
 import type { NodeDescriptor } from "../../wire/messages.ts";
 import {
+  encodeSerfMessage,
   type QueryMessage,
   type QueryResponse,
   ResponseFlag,
@@ -43,6 +44,7 @@ import {
   PING_QUERY,
   WHY_QUERY,
 } from "./member_queries.ts";
+import { userMessage } from "../queues.ts";
 import type { QueryEvent } from "../event.ts";
 import { type Progress, ResultStore } from "./result_store.ts";
 import { namesMembers, targetMembers } from "./target_members.ts";
@@ -155,6 +157,24 @@ export class Queries {
    */
   stateArrived(queryLTime: bigint, isJoin: boolean, sentMs: number): void {
     this.#arrived.stateArrived(queryLTime, isJoin, sentMs);
+  }
+
+  /** See `ArrivedQueries.firstTime`. */
+  get firstTime(): bigint {
+    return this.#arrived.firstTime;
+  }
+
+  /**
+   * Gossips a query that only advances the query clocks of the members, and returns its message.
+   *
+   * @throws {StateError} if our protocol version has no queries
+   */
+  spreadClock(): Uint8Array {
+    const query = this.#running.clockQuery();
+    const body = encodeSerfMessage(query);
+    this.#core.queues.putQuery(userMessage(body), "own", query);
+    this.#arrived.handle(query, undefined);
+    return body;
   }
 
   /** The address of the last other node that claimed our name. */
