@@ -1,5 +1,6 @@
 /** A program on a machine that is kept running, as systemd does it with `serf.service`. */
 
+import type { Shortage } from "../../test/tools/virtual/process.ts";
 import { type HostProcess, killAfter, type World } from "./world.ts";
 
 /** `TimeoutStopSec` and `RestartSec` of the unit. */
@@ -33,6 +34,11 @@ export class Daemon {
 
   signal(signal: Deno.Signal): void {
     this.#process?.signal(signal);
+  }
+
+  /** Concerns only the process that runs now. */
+  limit(shortage: Shortage | undefined): void {
+    this.#process?.limit(shortage);
   }
 
   /** Sends the signal, if the program runs, and waits until it has ended. */

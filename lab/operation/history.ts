@@ -20,6 +20,7 @@ export interface Trouble extends Span {
    * - `sick`: the web service fails
    * - `cut`: these machines and the others are apart; `firewall`: only their agents are
    * - `full`: the disk
+   * - `nofork`: its agent cannot start programs; `nofiles`: nor open files
    * - `gone`: from its end until a new machine is on at its address
    * - `reused`: another service has the address meanwhile
    * - `renamed`: a restart of the agent with another name
@@ -36,6 +37,8 @@ export interface Trouble extends Span {
     | "cut"
     | "firewall"
     | "full"
+    | "nofork"
+    | "nofiles"
     | "gone"
     | "reused"
     | "renamed"
@@ -104,7 +107,8 @@ export interface ServiceStart {
 export interface HandlerRun {
   readonly machine: Name;
   readonly atMs: number;
-  readonly handler: "event" | "query" | "member";
+  /** A `job` is a run of the handler with `resume`. */
+  readonly handler: "event" | "job" | "query" | "member";
   /** The payload, or such as `w1 failed`. */
   readonly value: string;
 }
@@ -165,6 +169,8 @@ export interface Outcome {
 
 export interface History {
   readonly endMs: number;
+  /** Whether the agents have a handler with `resume`. */
+  readonly hasJobs?: boolean;
   /** One that has not ended lasts until `endMs`. */
   readonly troubles: readonly Trouble[];
   /** When the machine that runs the test had too much to do, so that all was late. */

@@ -5,6 +5,7 @@
  */
 
 import { type RpcMember, RpcProbe } from "../../test/tools/e2e/rpc_probe.ts";
+import type { Shortage } from "../../test/tools/virtual/process.ts";
 import { Daemon } from "./daemon.ts";
 import { ipOf, isServer, type Name } from "./names.ts";
 import { Reasons, type Repair } from "./reasons.ts";
@@ -16,6 +17,7 @@ import {
   FIRST_VERSION,
   haproxyConfig,
   joinSettings,
+  type MoreSettings,
   PORTS,
   PUSHED_FILE,
   tagSettings,
@@ -40,8 +42,7 @@ export interface MachineOptions extends ServiceOptions {
   /** The release of the commands that are typed here, if not the installed one. */
   readonly commandVersion: Version | undefined;
   readonly key: string;
-  /** Further settings of the agent. */
-  readonly settings: object;
+  readonly settings: MoreSettings;
 }
 
 export class Machine {
@@ -56,6 +57,7 @@ export class Machine {
   readonly #agentDown = new Reasons(() => this.#startAgent());
   readonly #serviceDown = new Reasons(() => this.#startService());
   readonly #full = new Reasons(() => this.#host.setDiskFull(false));
+  readonly #short = new Reasons(() => this.#agent.limit(undefined));
   #runningVersion: Version;
   #generation = 0;
   #revision = "0";
@@ -70,7 +72,7 @@ export class Machine {
     const { hasHaproxy } = options.world;
     this.#configure("agent", agentSettings(name, host.disk, hasHaproxy));
     this.#configure("join", joinSettings(true));
-    this.#configure("more", options.settings);
+    this.#configure("more", options.settings(host.disk));
     this.#configureTags();
     this.rename();
     host.write(`${host.disk}/keyring.json`, JSON.stringify([options.key]));
@@ -184,6 +186,10 @@ export class Machine {
     return this.#full.add();
   }
 
+  misread(path: RegExp): void {
+    this.#host.misread(path);
+  }
+
   setClockError(seconds: number): void {
     this.#host.setClockError(seconds);
   }
@@ -229,6 +235,12 @@ export class Machine {
       async () => this.isAgentStopped || await this.members() !== undefined,
       { withinMs: START_MS_MAX },
     );
+  }
+
+  /** The shortage ends with the repair, or with the agent's process. */
+  limitAgent(shortage: Shortage): Repair {
+    this.#agent.limit(shortage);
+    return this.#short.add();
   }
 
   /** Stops or continues the agent, as when a virtual machine is paused. */

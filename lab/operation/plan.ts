@@ -8,7 +8,7 @@
  */
 
 import { isName, isServer, MACHINES, type Name, SERVERS } from "./names.ts";
-import { type CheckKind, CHECKS } from "./settings.ts";
+import { type CheckKind, CHECKS, STATE_FILES } from "./settings.ts";
 
 /** The kinds of steps at a site whose machines stay. */
 export const FIXED_KINDS = [
@@ -92,11 +92,25 @@ const DEPLOY_KINDS = [
   "checks",
 ] as const;
 
+/**
+ * The kinds of steps with passing errors of the system, which need virtual time. With them, the
+ * agents have an event log, and a handler with `resume`.
+ */
+const ERROR_KINDS = [
+  /** The agent cannot start programs. */
+  "nofork",
+  /** Nor can it open files. */
+  "nofiles",
+  /** The next read of the state that a flag names fails, such as `-drain`; see `STATE_FILES`. */
+  "misread",
+] as const;
+
 /** The kinds of steps in random plans. */
 export const RANDOM_KINDS = [
   ...FIXED_KINDS,
   ...SCALING_KINDS,
   ...DEPLOY_KINDS,
+  ...ERROR_KINDS,
 ] as const;
 
 const KINDS = [
@@ -110,6 +124,10 @@ export type Kind = typeof KINDS[number];
 /** Whether machines come and go in a plan. */
 export function isScaling(plan: Plan): boolean {
   return plan.some(({ kind }) => SCALING_KINDS.some((each) => each === kind));
+}
+
+export function isErrorStep({ kind }: Step): boolean {
+  return ERROR_KINDS.some((each) => each === kind);
 }
 
 export interface Step {
@@ -133,9 +151,10 @@ const LASTING: readonly Kind[] = [
   ...["events", "stop", "reboot", "crash", "silence", "cut"] as const,
   ...["firewall", "sick", "full", "terminate", "retire", "bluegreen"] as const,
   ...["backup", "badrollout", "badpush", "fixrollout", "fixpush"] as const,
-  "suspend",
+  ...["suspend", "nofork", "nofiles"] as const,
 ];
-const WITH_FLAGS = /drain|rollout|push|resume|clock|checks|terminate|retire/;
+const WITH_FLAGS =
+  /drain|rollout|push|resume|clock|checks|terminate|retire|misread/;
 const OF_SERVERS: readonly Kind[] = [
   "drain",
   "sick",
@@ -148,6 +167,12 @@ const OF_SERVERS: readonly Kind[] = [
 export function checkKindOf({ flags = [] }: Step): CheckKind | undefined {
   const kinds = Object.keys(CHECKS) as CheckKind[];
   return kinds.find((kind) => flags[0] === `-${kind}`);
+}
+
+/** Returns the paths of a step `misread`, or `undefined` if its flag names none. */
+export function misreadPathOf({ flags = [] }: Step): RegExp | undefined {
+  return Object.entries(STATE_FILES).find(([name]) => flags[0] === `-${name}`)
+    ?.[1];
 }
 
 /** Returns the seconds of a step `clock`, or `NaN` if its flag has none. */
@@ -220,6 +245,11 @@ function parseStep(text: string): Step {
   };
   if (kind === "checks" && checkKindOf(step) === undefined) {
     throw syntaxError(`it needs one of -${Object.keys(CHECKS).join(", -")}`);
+  }
+  if (kind === "misread" && misreadPathOf(step) === undefined) {
+    throw syntaxError(
+      `it needs one of -${Object.keys(STATE_FILES).join(", -")}`,
+    );
   }
   if (kind === "clock" && Number.isNaN(clockErrorOf(step))) {
     throw syntaxError(`it needs the seconds, such as "-by=60"`);

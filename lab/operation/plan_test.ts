@@ -32,7 +32,7 @@ Deno.test("each kind of step happens during each kind that lasts", () => {
   const pairs = new Set<string>();
   const lasting = new Set<string>();
   const isFixed = (kind: string) => FIXED_KINDS.some((each) => each === kind);
-  for (let seed = 0; seed < 5_000; seed++) {
+  for (let seed = 0; seed < 10_000; seed++) {
     const plan = planOf(seed).filter(({ kind }) => isFixed(kind));
     for (const { kind, atS, forS = 0 } of plan) {
       if (forS > 0) lasting.add(kind);
@@ -61,6 +61,7 @@ Deno.test("parsePlan() says what is wrong with a step", () => {
     "5s restart w1 for 5s": /takes no "for"/,
     "5s restart w1 -now": /takes no flags/,
     "5s push w1 via lb": /only a drain/,
+    "5s misread w1": /one of -drain, -events/,
     "5s clock w1": /needs the seconds/,
   };
   for (const [text, message] of Object.entries(invalidPlans)) {

@@ -8,12 +8,19 @@ import { Operator } from "./operator.ts";
 import {
   checkKindOf,
   clockErrorOf,
+  isErrorStep,
   isScaling,
+  misreadPathOf,
   type Plan,
   type Step,
 } from "./plan.ts";
 import type { Repair } from "./reasons.ts";
-import { PORTS, SCALING_TIMERS, SHORT_TIMERS } from "./settings.ts";
+import {
+  jobSettings,
+  PORTS,
+  SCALING_TIMERS,
+  SHORT_TIMERS,
+} from "./settings.ts";
 import { ALL_NEW, type Mix, OperationSite } from "./site.ts";
 import { comesTrue, type World } from "./world.ts";
 
@@ -44,7 +51,12 @@ export async function play(
   { mix = ALL_NEW, aftermathMs = 6_000 }: PlayOptions = {},
 ): Promise<History> {
   const timers = isScaling(plan) ? SCALING_TIMERS : SHORT_TIMERS;
-  const site = await OperationSite.start(world, mix, timers);
+  const hasJobs = plan.some(isErrorStep);
+  const site = await OperationSite.start(
+    world,
+    mix,
+    (disk) => ({ ...timers, ...(hasJobs && jobSettings(disk)) }),
+  );
   const operator = new Operator(site);
   const requests = world.hasHaproxy
     ? sendRequests(PORTS.recipe, REQUESTS_PER_SECOND, site.nowMs)
@@ -65,6 +77,7 @@ export async function play(
     }));
     return {
       endMs,
+      hasJobs,
       troubles,
       stalls,
       deploys,
@@ -179,6 +192,15 @@ async function perform(
       );
     case "full":
       return await atEach((name) => lasting(site.fillDisk(name)));
+    case "nofork":
+    case "nofiles": {
+      const shortage = kind === "nofork" ? "processes" : "files";
+      return await atEach((name) => lasting(site.limitAgent(name, shortage)));
+    }
+    case "misread":
+      return await atEach((name) =>
+        site.machine(name).misread(misreadPathOf(step)!)
+      );
     case "terminate":
     case "retire": {
       const tenant = (["api", "stranger"] as const).find((each) =>

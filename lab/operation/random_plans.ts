@@ -3,6 +3,7 @@
 import { Random } from "../../lib/kit/random.ts";
 import { MACHINES, type Name, READERS, SERVERS } from "./names.ts";
 import { FIXED_KINDS, type Kind, type Plan, type Step } from "./plan.ts";
+import { STATE_FILES } from "./settings.ts";
 
 /** How often each kind is the first step of a round, and how often it happens during the first. */
 const WEIGHTS: Readonly<
@@ -30,9 +31,10 @@ const ROUNDS = 3;
 
 /**
  * Of 24 seeds in a row, 8 have a series of deploys, one of them during a long outage. In 3, a second
- * operator works during the deploy of the first. 2 have events while agents restart, 3 have any
+ * operator works during the deploy of the first. 2 have events while agents restart, 2 have any
  * steps at a site whose machines stay, and in 4 machines come and go. Two have one bad release,
- * one deploys onto a broken site, and one drains servers while the balancer's agent is away.
+ * one deploys onto a broken site, and one drains servers while the balancer's agent is away. One has
+ * errors of the system.
  */
 export function planOf(seed: number): Plan {
   return drawPlan(new Random(seed), seed).toSorted((a, b) => a.atS - b.atS);
@@ -41,6 +43,8 @@ export function planOf(seed: number): Plan {
 function drawPlan(random: Random, seed: number): Plan {
   if (seed % 24 === 1) return duringOutage(random, deploysPlanOf(random));
   if (seed % 24 === 5) return drainsPlanOf(random);
+  if (seed % 96 === 46) return fullDiskPlanOf(random);
+  if (seed % 24 === 22) return errorsPlanOf(random);
   if (seed % 8 === 7) return twoOperatorsPlanOf(random);
   if (seed % 2 === 1) return deploysPlanOf(random);
   if (seed % 12 === 2) return eventsPlanOf(random);
@@ -314,6 +318,54 @@ function eventsPlanOf(random: Random): Plan {
   return [
     { atS: 0, kind: "events", machines, forS: 15 },
     ...Array.from({ length: 2 + random.below(3) }, during),
+  ];
+}
+
+/** Disks stay full until even the snapshot's last block is, and then their agents restart. */
+function fullDiskPlanOf(random: Random): Plan {
+  const one = chooserOf(random);
+  const machines = [...new Set([one(...SERVERS), one(...MACHINES)])];
+  const restartAt = (atS: number) =>
+    one<Step>(
+      { atS, kind: "restart", machines },
+      { atS, kind: "crash", machines, forS: 2 },
+    );
+  return [
+    { atS: 0, kind: "full", machines, forS: 200 },
+    { atS: 0, kind: "events", machines: [one(...MACHINES)], forS: 150 },
+    { atS: 160, kind: "crash", machines, forS: 2 },
+    restartAt(180),
+  ];
+}
+
+/**
+ * A pushed file, a drain and events. Agents run short of processes and of files, and some restart with
+ * waiting events, while single reads of their state fail.
+ */
+function errorsPlanOf(random: Random): Plan {
+  const one = chooserOf(random);
+  const drained = one<Name>(...SERVERS);
+  const rounds = (["nofork", "nofiles"] as const).flatMap((kind, i): Step[] => {
+    const atS = 15 + i * 40;
+    const machines = [...new Set([drained, one(...MACHINES)])];
+    const forS = one(3, 10, 20);
+    const misreads = Array.from({ length: one(1, 2, 3) }, (): Step => ({
+      atS,
+      kind: "misread",
+      machines,
+      flags: [`-${one(...Object.keys(STATE_FILES))}`],
+    }));
+    return [
+      { atS: atS - 2, kind: "events", machines: [one(...MACHINES)], forS: 10 },
+      { atS, kind, machines, forS },
+      ...misreads,
+      { atS: atS + one(2, forS, forS + 8), kind: "restart", machines },
+    ];
+  });
+  return [
+    { atS: 0, kind: "push", machines: ["lb"] },
+    { atS: 5, kind: "drain", machines: [drained] },
+    ...rounds,
   ];
 }
 

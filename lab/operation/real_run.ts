@@ -63,7 +63,11 @@ async function perform(job: Job): Promise<History | string> {
     logFolder,
   });
   if ("plan" in job) return await play(world, job.plan);
-  const site = await OperationSite.start(world, { oldMachines: MACHINES }, {});
+  const site = await OperationSite.start(
+    world,
+    { oldMachines: MACHINES },
+    () => ({}),
+  );
   return await measureTraffic(site);
 }
 

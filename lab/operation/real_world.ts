@@ -142,6 +142,10 @@ class RealHost implements Host {
     else this.#disk.free();
   }
 
+  misread(): never {
+    throw new Error("Cannot fail a single read, except in virtual time");
+  }
+
   setClockError(seconds: number): void {
     this.write(`${this.folder}/clock`, `${seconds < 0 ? "" : "+"}${seconds}`);
   }
@@ -176,6 +180,9 @@ class RealHost implements Host {
       ended: end(),
       printed: () => process.stdout,
       signal: (signal) => process.signal(signal),
+      limit() {
+        throw new Error("Cannot cause a shortage, except in virtual time");
+      },
     };
   }
 

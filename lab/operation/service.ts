@@ -10,7 +10,7 @@ import type {
   ProgramCall,
   ProgramResult,
 } from "../../test/tools/virtual/machine.ts";
-import type { ServiceStart } from "./history.ts";
+import type { HandlerRun, ServiceStart } from "./history.ts";
 import type { Name } from "./names.ts";
 import { Reasons, type Repair } from "./reasons.ts";
 import type { Recorder } from "./recorder.ts";
@@ -142,6 +142,9 @@ export class Service {
         this.#noteRun(verb, input.trim());
         await pause(DURATION_MS[verb]);
         return { code: 0, output: "done" };
+      case "job":
+        this.#noteRun(verb, input.trim());
+        return { code: 0 };
       case "member":
         for (const line of input.trim().split("\n")) {
           this.#noteRun("member", `${line.split("\t")[0]} ${argument}`);
@@ -152,7 +155,7 @@ export class Service {
     }
   }
 
-  #noteRun(handler: "event" | "query" | "member", value: string): void {
+  #noteRun(handler: HandlerRun["handler"], value: string): void {
     const { handlerRuns, nowMs } = this.options.recorder;
     handlerRuns.push({ machine: this.name, handler, value, atMs: nowMs() });
   }

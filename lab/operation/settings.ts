@@ -61,6 +61,31 @@ export const SCALING_TIMERS = {
   views: { ...SHORT_TIMERS.views, hold: "10m" },
 } as const;
 
+/** Further settings of all agents, for the directory with an agent's state. */
+export type MoreSettings = (disk: string) => object;
+
+/** An event log, and a second handler of the events, which has `resume`. */
+export function jobSettings(disk: string): object {
+  return {
+    event_log: `${disk}/events`,
+    event_handlers: [{
+      filter: "user:note",
+      script: "site job",
+      resume: "job",
+    }],
+  };
+}
+
+/** The paths of the state that an agent must not take for missing if one read fails. */
+export const STATE_FILES = {
+  drain: /\.drain$/,
+  events: /\/events$/,
+  segment: /\/events\/.*\.jsonl$/,
+  cursor: /\/events\/handler-/,
+  table: /\/bodies\/configs\.json$/,
+  body: /\/bodies\/.*[0-9a-f]{64}/,
+} as const;
+
 /** The agent of another service that has got the address of a machine. */
 export function tenantSettings(
   nodeName: string,

@@ -3,13 +3,14 @@
  * through this class, which notes when it began and ended.
  */
 
+import type { Shortage } from "../../test/tools/virtual/process.ts";
 import { watchList } from "./clients.ts";
 import type { List, ListKind, Outcome, Trouble } from "./history.ts";
 import { Machine } from "./machine.ts";
 import { MACHINES, type Name, READERS, SERVERS } from "./names.ts";
 import type { Repair } from "./reasons.ts";
 import { Recorder } from "./recorder.ts";
-import { AGENT_PORTS, type CheckKind } from "./settings.ts";
+import { AGENT_PORTS, type CheckKind, type MoreSettings } from "./settings.ts";
 import { comesTrue, type Version, type World } from "./world.ts";
 
 /** On a machine that is busy with something else. */
@@ -41,7 +42,7 @@ export class OperationSite {
   readonly defects: Map<string, number> = new Map();
   readonly #machines: ReadonlyMap<Name, Machine>;
 
-  private constructor(readonly world: World, mix: Mix, settings: object) {
+  private constructor(readonly world: World, mix: Mix, settings: MoreSettings) {
     this.recorder = new Recorder(world);
     this.nowMs = this.recorder.nowMs;
     const { recorder, defects } = this;
@@ -63,13 +64,11 @@ export class OperationSite {
   /**
    * Starts everything, and waits until all members see each other and all lists have all
    * servers. That moment is the time 0.
-   *
-   * @param settings further settings of all agents
    */
   static async start(
     world: World,
     mix: Mix,
-    settings: object,
+    settings: MoreSettings,
   ): Promise<OperationSite> {
     const site = new OperationSite(world, mix, settings);
     const others = MACHINES.filter((name) => name !== "lb");
@@ -268,5 +267,14 @@ export class OperationSite {
 
   fillDisk(name: Name): Promise<Repair> {
     return this.#begin("full", [name], () => this.machine(name).fillDisk());
+  }
+
+  limitAgent(name: Name, shortage: Shortage): Promise<Repair> {
+    const limit = () => this.machine(name).limitAgent(shortage);
+    return this.#begin(
+      shortage === "files" ? "nofiles" : "nofork",
+      [name],
+      limit,
+    );
   }
 }

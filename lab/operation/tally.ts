@@ -8,8 +8,7 @@ import {
   RULES,
 } from "./guarantees/findings.ts";
 import type { History } from "./history.ts";
-import { RANDOM_KINDS } from "./plan.ts";
-import { planOf } from "./random_plans.ts";
+import { type Plan, RANDOM_KINDS } from "./plan.ts";
 
 /** In a sweep of this many runs, each kind of step must have happened. */
 const RUNS_FOR_ALL_KINDS = 200;
@@ -29,11 +28,16 @@ export class Tally {
     RULES.map((rule) => [rule, { tests: 0, seeds: new Set<number>() }]),
   );
 
-  add(seed: number, { commands, endMs }: History, findings: Findings): void {
+  add(
+    seed: number,
+    plan: Plan,
+    { commands, endMs }: History,
+    findings: Findings,
+  ): void {
     this.runs++;
     this.#playedMs += endMs;
     const kinds = [
-      ...planOf(seed).filter(({ kind }) => !COMMANDS.includes(kind)),
+      ...plan.filter(({ kind }) => !COMMANDS.includes(kind)),
       ...commands.filter(({ kind, code }) => COMMANDS.includes(kind) && !code),
     ];
     for (const { kind } of kinds) {

@@ -28,6 +28,11 @@ Deno.test("random plans keep all guarantees in virtual time", async () => {
 /** In its plan, a rollout is suspended for 20 s, and a second operator begins another one. */
 const OVERTAKING = { seed: 7, plan: planOf(7) };
 const RELEASE_0_2_14 = "9770a4cd";
+const RELEASE_0_2_15 = "1f131ee6";
+const lacksHistory = lacksAbility(
+  "the history of the repository",
+  await Promise.try(checkCommit, RELEASE_0_2_14).then(() => true, () => false),
+);
 
 Deno.test("a rollout that a second operator has overtaken stops", async () => {
   const { history } = await playVirtually(OVERTAKING);
@@ -40,13 +45,7 @@ Deno.test("a rollout that a second operator has overtaken stops", async () => {
 
 Deno.test({
   name: "the same plan finds that an overtaken rollout of 0.2.14 goes on",
-  ignore: lacksAbility(
-    "the history of the repository",
-    await Promise.try(checkCommit, RELEASE_0_2_14).then(
-      () => true,
-      () => false,
-    ),
-  ),
+  ignore: lacksHistory,
   async fn() {
     const job = { ...OVERTAKING, release: RELEASE_0_2_14 };
     const { violations } = judge((await playVirtually(job)).history);
@@ -55,6 +54,34 @@ Deno.test({
     ]);
   },
 });
+
+for (
+  const [seed, errors, rule] of [
+    [46, "a full disk", "event repeated"],
+    [22, "shortages and failed reads", "resumed event lost"],
+  ] as const
+) {
+  const rulesBrokenBy = async (release?: string) => {
+    const { history } = await playVirtually({
+      plan: planOf(seed),
+      seed,
+      release,
+    });
+    const { violations, tested } = judge(history);
+    assert.ok(tested.has(rule));
+    return new Set(violations.map(({ rule }) => rule));
+  };
+
+  Deno.test(`all guarantees hold with ${errors}`, async () => {
+    assert.deepEqual(await rulesBrokenBy(), new Set());
+  });
+
+  Deno.test(`a plan with ${errors} finds "${rule}" in 0.2.15`, {
+    ignore: lacksHistory,
+  }, async () => {
+    assert.ok((await rulesBrokenBy(RELEASE_0_2_15)).has(rule));
+  });
+}
 
 Deno.test("a virtual run depends on its seed alone", async () => {
   const plan = parsePlan("0s push lb; 1s crash w1 for 1s; 1s rotate db");

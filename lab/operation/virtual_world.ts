@@ -105,6 +105,10 @@ class VirtualHost implements Host {
     this.machine.disk.fullDirectory = isFull ? this.disk : undefined;
   }
 
+  misread(path: RegExp): void {
+    this.machine.disk.misreads.add(path);
+  }
+
   setClockError(seconds: number): void {
     this.machine.clockErrorMs = seconds * 1_000;
   }
@@ -124,6 +128,7 @@ class VirtualHost implements Host {
       })),
       printed: () => process.stdout,
       signal: (signal) => process.signal(signal),
+      limit: (shortage) => void (process.shortage = shortage),
     };
   }
 

@@ -4,6 +4,7 @@
  */
 
 import type { Program } from "../../test/tools/virtual/machine.ts";
+import type { Shortage } from "../../test/tools/virtual/process.ts";
 import type { Span } from "./history.ts";
 import type { Name } from "./names.ts";
 
@@ -47,6 +48,8 @@ export interface Host {
   /** Creates a directory, or removes all that it contains. */
   emptyDirectory(path: string): void;
   setDiskFull(isFull: boolean): void;
+  /** Makes the next read fail whose path matches. Only in virtual time. */
+  misread(path: RegExp): void;
   /** Sets the wall clock so many seconds ahead. */
   setClockError(seconds: number): void;
   startSerf(
@@ -74,6 +77,8 @@ export interface HostProcess {
   /** What it has written to standard output so far, unless that goes to a log. */
   printed(): string;
   signal(signal: Deno.Signal): void;
+  /** Begins a shortage, or ends it. Only in virtual time. */
+  limit(shortage: Shortage | undefined): void;
 }
 
 export interface Server {

@@ -43,7 +43,7 @@ const GUARANTEES = {
     "deployed twice",
     "file not loaded",
   ],
-  "an event runs once": ["event lost", "event repeated"],
+  "an event runs once": ["event lost", "event repeated", "resumed event lost"],
 } as const;
 
 export type Rule = typeof GUARANTEES[keyof typeof GUARANTEES][number];

@@ -54,6 +54,8 @@ const GRACE_AFTER: Readonly<Record<Trouble["kind"], number>> = {
   cut: GRACE_MS.reunion,
   firewall: GRACE_MS.reunion,
   full: GRACE_MS.disk,
+  nofork: GRACE_MS.gossip,
+  nofiles: GRACE_MS.disk,
   gone: GRACE_MS.start,
   reused: 0,
   renamed: GRACE_MS.start,
@@ -237,6 +239,7 @@ export function blindSpans(
       case "firewall":
         return separates(trouble, server, reader);
       case "full":
+      case "nofiles":
         return machines.includes(reader) && (isFile || restartsAfter(trouble));
       default:
         return false;

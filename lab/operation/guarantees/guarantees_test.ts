@@ -388,6 +388,27 @@ Deno.test("an event runs once, unless the member was away for more than a restar
   assertBreaks({ ...withoutLb, troubles: during("agentDown") });
 });
 
+Deno.test("only a handler without resume may miss an event during a shortage", () => {
+  const runsOf = (handler: "event" | "job", machines: readonly Name[]) =>
+    machines.map((machine) => ({
+      machine,
+      handler,
+      value: "v1",
+      atMs: 11_000,
+    }));
+  const withJobsAt = (machines: readonly Name[]): Partial<History> => ({
+    hasJobs: true,
+    commands: [command("event", [], 10)],
+    troubles: [trouble("nofork", ["lb"], 9, 12)],
+    handlerRuns: [
+      ...runsOf("event", MACHINES.slice(1)),
+      ...runsOf("job", machines),
+    ],
+  });
+  assertBreaks(withJobsAt(MACHINES));
+  assertBreaks(withJobsAt(MACHINES.slice(1)), "resumed event lost");
+});
+
 Deno.test("a good change succeeds on a calm site", () => {
   const commands = [command("rollout", SERVERS, 50, { code: 1 })];
   const crashUntil = (atS: number) => [trouble("agentDown", ["w1"], 5, atS)];

@@ -40,6 +40,8 @@ export class VirtualDisk {
   fullDirectory: string | undefined;
   /** How long it takes to flush a file, ms. */
   flushMs = 2;
+  /** For each of these, the next read of a file or a directory whose path matches it fails. */
+  readonly misreads: Set<RegExp> = new Set();
   #inodeCount = 0;
   readonly #root = this.#newInode(0o755, true);
 
@@ -82,6 +84,15 @@ export class VirtualDisk {
       this.fullDirectory !== undefined &&
       posix.resolve("/", path).startsWith(`${this.fullDirectory}/`);
     return new OpenFile(inode, append, isFull);
+  }
+
+  /** Call it before a process reads at this path. */
+  checkRead(path: string): void {
+    for (const pattern of this.misreads) {
+      if (!pattern.test(path)) continue;
+      this.misreads.delete(pattern);
+      throw systemError("EIO");
+    }
   }
 
   stat(path: string): FileInfo {

@@ -14,6 +14,9 @@ import type { Scheduler } from "./scheduler.ts";
 /** How long a system call takes, so that a process can be killed between two of them, ms. */
 const SYSTEM_CALL_MS = 0.05;
 
+/** What a process can run out of. It needs files to start a program too. Sockets are not limited. */
+export type Shortage = "processes" | "files";
+
 export interface ExitStatus {
   readonly code: number;
   readonly signal: Deno.Signal | null;
@@ -26,6 +29,8 @@ interface Resource {
 export class VirtualProcess {
   stdout = "";
   stderr = "";
+  /** What it cannot get at present. */
+  shortage: Shortage | undefined;
   readonly exited: Promise<ExitStatus>;
   /** Files and sockets, which the system closes when the process ends. */
   readonly resources: Set<Resource> = new Set();

@@ -196,6 +196,15 @@ export function socketsOf(
 
 function filesOf(disk: VirtualDisk, process: VirtualProcess): object {
   const exists = (path: string) => void disk.stat(path);
+  const checkOpen = (path: string, isRead: boolean): string => {
+    if (process.shortage === "files") throw systemError("EMFILE");
+    if (isRead) disk.checkRead(path);
+    return path;
+  };
+  const read = (path: string) => disk.read(checkOpen(path, true));
+  const list = (path: string) => disk.list(checkOpen(path, true));
+  const write = (path: string, bytes: Uint8Array, options?: object) =>
+    disk.write(checkOpen(path, false), bytes, options);
   const calls = {
     stat: (path: string) => disk.stat(path),
     lstat: (path: string) => disk.stat(path),
@@ -204,32 +213,34 @@ function filesOf(disk: VirtualDisk, process: VirtualProcess): object {
       exists(path);
       throw systemError("EINVAL");
     },
-    readFile: (path: string) => disk.read(path),
-    readTextFile: (path: string) => utf8Text(disk.read(path)),
+    readFile: read,
+    readTextFile: (path: string) => utf8Text(read(path)),
     writeTextFile: (path: string, text: string, options?: object) =>
-      disk.write(path, utf8Bytes(text), options),
+      write(path, utf8Bytes(text), options),
     truncate: (path: string, length?: number) =>
       disk.open(path).truncate(length),
     mkdir: (path: string, options?: object) => disk.mkdir(path, options),
     remove: (path: string, options?: object) => disk.remove(path, options),
     rename: (from: string, to: string) => disk.rename(from, to),
-    copyFile: (from: string, to: string) => disk.write(to, disk.read(from)),
+    copyFile: (from: string, to: string) => write(to, read(from)),
     chmod: (path: string, mode: number) => disk.chmod(path, mode),
     chown: exists,
-    open: (path: string, options?: object) =>
-      handleOf(disk.open(path, options), disk, process),
+    open(path: string, options: Deno.OpenOptions = { read: true }): object {
+      checkOpen(path, options.read ?? false);
+      return handleOf(disk.open(path, options), disk, process);
+    },
     makeTempFile({ dir = "/tmp", prefix = "" } = {}): string {
       const path = `${dir}/${prefix}${process.scheduler.nowMs}`;
-      disk.open(path, { createNew: true, mode: 0o600 });
+      disk.open(checkOpen(path, false), { createNew: true, mode: 0o600 });
       return path;
     },
   };
   return {
     ...bothFormsOf(calls, process),
     SeekMode: Deno.SeekMode,
-    readDirSync: (path: string) => disk.list(path),
+    readDirSync: list,
     async *readDir(path: string): AsyncGenerator<object> {
-      yield* await process.call(() => disk.list(path));
+      yield* await process.call(() => list(path));
     },
   };
 }
@@ -296,6 +307,9 @@ function childrenOf(machine: VirtualMachine, parent: VirtualProcess): object {
       ) {}
 
       spawn(): object {
+        if (parent.shortage !== undefined) {
+          throw systemError(parent.shortage === "files" ? "EMFILE" : "EAGAIN");
+        }
         const { args = [], env = {}, stdin } = this.options;
         const input = Promise.withResolvers<string>();
         if (stdin !== "piped") input.resolve("");
