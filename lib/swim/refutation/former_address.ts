@@ -2,15 +2,17 @@
  * Tells a previous process of this node from another node with the same name.
  *
  * A process that restarts without a leave may choose another address. Members then still list it as
- * live at the former address, and refuse the new one. If a push/pull shows such an entry, we ping
- * our name at that address, directly and through a few members:
+ * live at the former address, and refuse the new one. If a push/pull shows such an entry, a few members
+ * ping that address for us, once with our name and once with a random one:
  *
- * | The ping               | So the address    | And we                                         |
- * | ---------------------- | ----------------- | ---------------------------------------------- |
- * | arrives here           | still leads to us | leave there and return, as in a move           |
- * | is answered by another | has a namesake    | let the vote on the name decide                |
- * | is not answered        | is probably gone  | repeat push/pulls until members see it as dead |
+ * | If                           | The address       | And we                                         |
+ * | ---------------------------- | ----------------- | ---------------------------------------------- |
+ * | the random name arrives here | still leads to us | leave there and return, as in a move           |
+ * | else our name is answered    | has a namesake    | let the vote on the name decide                |
+ * | else                         | is probably gone  | repeat push/pulls until members see it as dead |
  *
+ * We ping our name there too, for lack of members. If that ping arrives here, it proves nothing: a
+ * cloned machine may still have the address of its original.
  * Members would never see an address as dead that leads to us, because we answer their probes.
  * Silence does not allow a leave, because a namesake may only be paused.
  */
@@ -30,6 +32,7 @@ interface Check {
   readonly addr: Uint8Array;
   readonly incarnation: number;
   readonly seqNo: number;
+  readonly randomName: string;
   tries: number;
   answeredBy: "nobody" | "us" | "namesake";
 }
@@ -75,6 +78,7 @@ export class FormerAddress {
       addr,
       incarnation,
       seqNo,
+      randomName: `former-address-${core.random.below(2 ** 30)}`,
       tries: 0,
       answeredBy: "nobody",
     };
@@ -83,13 +87,16 @@ export class FormerAddress {
     this.#try(check);
   }
 
-  /** A namesake's ping may have the same sequence number as ours, but has another source. */
-  onPing({ seqNo, sourceAddr, sourcePort }: Ping): void {
+  /** @returns whether the ping was one of ours, which needs no answer */
+  takePing({ node, seqNo, sourceAddr, sourcePort }: Ping): boolean {
     const check = this.#running;
-    if (check?.seqNo !== seqNo) return;
-    if (this.#core.self?.node.isAt(sourceAddr, sourcePort)) {
+    if (check?.randomName === node) {
       check.answeredBy = "us";
+      return true;
     }
+    // A namesake's ping may have the same sequence number as ours, but has another source.
+    return check?.seqNo === seqNo &&
+      this.#core.self?.node.isAt(sourceAddr, sourcePort) === true;
   }
 
   #try(check: Check): void {
@@ -97,29 +104,30 @@ export class FormerAddress {
     if (check.answeredBy !== "nobody" || check.tries++ === TRIES) {
       return this.#end(check);
     }
-    const { name: node, advertiseAddr, advertisePort, profile } = core.config;
-    const { seqNo } = check;
+    const { name, advertiseAddr, advertisePort, profile } = core.config;
     core.sendAlone(check.address, {
       kind: "ping",
-      seqNo,
-      node,
+      seqNo: check.seqNo,
+      node: name,
       sourceAddr: advertiseAddr,
       sourcePort: advertisePort,
-      sourceNode: node,
+      sourceNode: name,
     });
     const helpers = core.members.pick(HELPERS, ({ isLive }) => isLive);
     for (const { address } of helpers) {
-      core.sendAlone(address, {
-        kind: "indirectPing",
-        seqNo,
-        target: check.addr,
-        port: advertisePort,
-        node,
-        nack: false,
-        sourceAddr: EMPTY_BYTES,
-        sourcePort: 0,
-        sourceNode: "",
-      });
+      for (const node of [check.randomName, name]) {
+        core.sendAlone(address, {
+          kind: "indirectPing",
+          seqNo: check.seqNo,
+          target: check.addr,
+          port: advertisePort,
+          node,
+          nack: false,
+          sourceAddr: EMPTY_BYTES,
+          sourcePort: 0,
+          sourceNode: "",
+        });
+      }
     }
     const endMs = core.nowMs + profile.probeTimeoutMs;
     const timer = core.deadlines.add(endMs, () => {

@@ -119,6 +119,22 @@ Deno.test("a namesake that only other members can reach keeps its name", () => {
   assert.deepEqual(a.events, []);
 });
 
+Deno.test("a clone whose own packets for the original stay on its machine loses the vote", () => {
+  const { cluster, others, a, d } = four();
+  const clone = cluster.start("d");
+  const { engine } = d;
+  const handlePacket = engine.handlePacket.bind(engine);
+  engine.handlePacket = (from, bytes, nowMs) =>
+    from.startsWith(`${clone.place.ip}:`)
+      ? cluster.call(clone, (own, ms) => own.handlePacket(from, bytes, ms))
+      : handlePacket(from, bytes, nowMs);
+  cluster.finish(clone, cluster.join(clone, a));
+  cluster.runUntil(() => clone.hasStopped, 4_000, "the clone loses");
+  cluster.run(60_000);
+  assert.ok(isListed(others, d));
+  assert.deepEqual(a.events, []);
+});
+
 Deno.test("a namesake that is silent during one vote keeps its name", () => {
   const { cluster, others, a, d } = four();
   const clone = cluster.start("d");
