@@ -150,7 +150,7 @@ const DOCKER = "docker0 172.17.0.1";
 
 Deno.test("an address with a label is the last resort", () => {
   assert.equal(order("lo 127.0.0.1", ALIAS), "eth0:1");
-  assert.equal(order("eth0:vip 10.0.0.100"), "eth0:vip");
+  assert.equal(order("eth0:vip 10.0.0.100"), "");
   assert.equal(order("eth0:vip 10.0.0.100", ALIAS), "eth0:1");
   assert.equal(order("eth9:1 10.0.0.2"), "");
   const others = [
@@ -188,7 +188,7 @@ Deno.test("lastResortsOf() has the labels of an interface that has no other addr
     lastResortsOf(name, machine(...entries)).map(({ name }) => name).join(" ");
   assert.equal(
     of("eth0", "eth0 fe80::1", "eth0:vip 10.0.0.100", ALIAS, "eth1:1 10.1.1.1"),
-    "eth0:1 eth0:vip",
+    "eth0:1",
   );
   assert.equal(
     of("venet0", "venet0 127.0.0.1", "venet0:0 9.9.9.9"),
