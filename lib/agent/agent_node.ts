@@ -19,6 +19,7 @@ import type { OwnDescriptors } from "./own_descriptors.ts";
 interface NodeHooks extends Pick<DriverOptions, "onEvent" | "onNameLost"> {
   readonly log: AgentLog;
   readonly descriptors: OwnDescriptors | undefined;
+  readonly firstHost: string | undefined;
   readonly freeMemory: () => void;
   /** See `Agent.loopCount`. */
   loopCount(): number;
@@ -32,7 +33,8 @@ interface NodeHooks extends Pick<DriverOptions, "onEvent" | "onNameLost"> {
 export function startNode(
   settings: AgentSettings,
   files: AgentFiles,
-  { log, descriptors, freeMemory, loopCount, ...listeners }: NodeHooks,
+  { log, descriptors, firstHost, freeMemory, loopCount, ...listeners }:
+    NodeHooks,
 ): NodeDriver {
   const { exchange, metrics, snapshot, sockets } = files;
   const { saveKeyring } = files.keyringSaver;
@@ -59,6 +61,7 @@ export function startNode(
   try {
     node = new NodeDriver({
       sockets,
+      firstHost,
       ...(settings.advertise && { advertise: settings.advertise }),
       ...(wildcard !== undefined && {
         interfaceChoices: () =>

@@ -145,6 +145,41 @@ Deno.test({
 });
 
 Deno.test({
+  name:
+    "after the wait, an agent has its new settings, but no new VPN or bridge",
+  ignore: lacksUptimes(),
+  async fn() {
+    await using network = new Network();
+    using folder = tempFolder();
+    const vpn = [
+      "link add name wg0 up type bridge",
+      "addr add 10.8.0.2/24 dev wg0",
+    ];
+    await Promise.all([vpn, DOCKER_BRIDGE].map(async (commands, i) => {
+      const machine = network.add(`web${i}`);
+      machine.ip(`addr add fd00::${i + 2}/64 dev eth0 nodad`);
+      const file = folder.at(`${i}.json`);
+      Deno.writeTextFileSync(file, "{}");
+      const agent = boot(machine, [`-config-file=${file}`]);
+      await agent.says(WAITING);
+      agent.signal("SIGSTOP");
+      machine.ip(...commands);
+      Deno.writeTextFileSync(file, '{ "tags": { "role": "web" } }');
+      agent.signal("SIGCONT");
+      await untilTrue("the wait ends", () => agent.stdout.includes(READY), {
+        withinMs: 180_000,
+      });
+      const { stdout } = await machine.run([...SERF, "members"]);
+      assert.match(stdout, /\[fd00::\d\]:7946 +alive +role=web/);
+      assert.match(
+        await reachableCheck(machine),
+        i === 0 ? /To use 10\.8/ : /choose 172\.17\.0\.1\. To keep/,
+      );
+    }));
+  },
+});
+
+Deno.test({
   name: "signals end the wait with the exit codes of a running agent",
   ignore: lacksUptimes(),
   async fn() {
