@@ -63,6 +63,11 @@ export async function planChange(
     ? running
     : changed;
   if (rotator.knows(record.to)) return record;
+  if (task.kind === "abort") {
+    throw new Error(
+      `the members have already removed key ${record.to}. Finish with -rotate -resume`,
+    );
+  }
   await rotator.publishRecord({ ...running, revision, isDone: true });
   throw new Error(
     `no member has key ${record.to} yet, so nothing has changed. Begin ` +

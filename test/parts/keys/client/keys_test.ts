@@ -262,6 +262,13 @@ Deno.test("planChange() begins, resumes and undoes a rotation", async () => {
   assert.equal((await plan(random, undefined, many)).revision, 1);
   await assert.rejects(plan(random, done, [...many, keyOf(0)]), /17 keys/);
 
+  const late = clusterOf({ a: { keys: [B], habits: { record: TO_B } } });
+  await assert.rejects(
+    late.plan({ ...resume, kind: "abort" }),
+    /already removed/,
+  );
+  assert.equal((await late.plan(resume)).to, b);
+
   const habits = { record: TO_B };
   const early = clusterOf({ a: { keys: [A], habits } });
   await assert.rejects(early.plan(resume), /no member has/);
