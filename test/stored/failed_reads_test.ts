@@ -245,16 +245,34 @@ for (const pattern of [EVENTS, `${EVENTS}/runs`, /\.jsonl$/]) {
       await a.restart();
       assert.match(a.log, /\[ERR\].*The event log stays as it is/);
       jobs.isHeld = false;
-      await jobs.send("3");
-      await cluster.until("the new event has run", () => jobs.ran === "13");
       repair();
       failReads(a, pattern, { times: 2 });
       await a.restart();
-      await jobs.send("4");
-      await cluster.until("the rest has run", () => jobs.ran === "1324");
+      await jobs.send("3");
+      await cluster.until("the rest has run", () => jobs.ran === "123");
     },
   );
 }
+
+testVirtual(
+  "an event in a log that could not be read does not run after a newer one",
+  async (cluster) => {
+    const jobs = await Jobs.start(cluster);
+    const a = jobs.member;
+    jobs.isHeld = true;
+    await jobs.send("1");
+    const repair = failReads(a, /\.jsonl$/);
+    await a.restart();
+    jobs.isHeld = false;
+    await jobs.send("2");
+    await cluster.until("the new event has run", () => jobs.ran === "2");
+    repair();
+    await a.restart();
+    await jobs.send("3");
+    await cluster.until("the next has run", () => jobs.ran.endsWith("3"));
+    assert.equal(jobs.ran, "23");
+  },
+);
 
 // --- Pushed files -----------------------------------------------------------------
 
@@ -270,6 +288,7 @@ for (const pattern of [BODIES, TABLE, /bodies\/\w{64}$/]) {
       await a.restart();
       await cluster.pause(100_000);
       assert.match(a.log, /\[WARN\].*EIO/i);
+      assert.equal((await a.serf("config", "status", "app")).code, 1);
       repair();
       await cluster.until("it is back", () => fleet.fileOf("a") === "one\n");
       assert.deepEqual(asideIn(a, BODIES), []);
