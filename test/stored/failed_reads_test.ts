@@ -233,7 +233,7 @@ testVirtual(
 
 for (const pattern of [EVENTS, `${EVENTS}/runs`, /\.jsonl$/]) {
   testVirtual(
-    `an agent runs, and keeps its event log, if it cannot read ${pattern}`,
+    `events wait for a handler with resume while the agent cannot read ${pattern}`,
     async (cluster) => {
       const jobs = await Jobs.start(cluster);
       const a = jobs.member;
@@ -242,14 +242,30 @@ for (const pattern of [EVENTS, `${EVENTS}/runs`, /\.jsonl$/]) {
       jobs.isHeld = true;
       await jobs.send("2");
       const repair = failReads(a, pattern);
-      await a.restart();
-      assert.match(a.log, /\[ERR\].*The event log stays as it is/);
+      if (pattern === EVENTS) {
+        await a.restart();
+        assert.match(a.log, /\[ERR\].*The event log stays as it is/);
+      } else {
+        await assert.rejects(a.restart(), /has ended/);
+        assert.match(a.log, /Error opening the event log/);
+      }
       jobs.isHeld = false;
       repair();
       failReads(a, pattern, { times: 2 });
       await a.restart();
       await jobs.send("3");
       await cluster.until("the rest has run", () => jobs.ran === "123");
+    },
+  );
+
+  testVirtual(
+    `an agent without such a handler runs if it cannot read ${pattern}`,
+    async (cluster) => {
+      const [a] = await cluster.start(["a"], { event_log: EVENTS });
+      await cluster.spread();
+      failReads(a, pattern);
+      await a.restart();
+      assert.match(a.log, /\[ERR\].*The event log stays as it is/);
     },
   );
 }
@@ -261,7 +277,7 @@ testVirtual(
     const a = jobs.member;
     jobs.isHeld = true;
     await jobs.send("1");
-    const repair = failReads(a, /\.jsonl$/);
+    const repair = failReads(a, EVENTS);
     await a.restart();
     jobs.isHeld = false;
     await jobs.send("2");

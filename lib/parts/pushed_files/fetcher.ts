@@ -24,7 +24,7 @@ import {
 import type { HostPort } from "../../kit/address.ts";
 import type { Random } from "../../kit/random.ts";
 import { monotonicMs, pause } from "../../system/clock.ts";
-import { systemErrorText } from "../../system/system_error.ts";
+import { isShortage, systemErrorText } from "../../system/system_error.ts";
 import type { RateLimitedLog } from "../../system/rate_limited_log.ts";
 import { downloadFile } from "./port_client.ts";
 import type { FileStore } from "./store.ts";
@@ -58,6 +58,8 @@ export interface FetchResult {
   readonly isStored: boolean;
   /** The disk error, if the file could not be written. */
   readonly problem?: string;
+  /** Whether that was for lack of descriptors or memory. */
+  readonly isShortage?: boolean;
 }
 
 export class FileFetcher {
@@ -104,7 +106,7 @@ export class FileFetcher {
       const problem = systemErrorText(error);
       const text = `Cannot store body ${shortDigest(sha256)}: ${problem}`;
       warnings.log("receive", text);
-      return { isStored: false, problem };
+      return { isStored: false, problem, isShortage: isShortage(error) };
     }).finally(() => this.#searches.delete(sha256));
     this.#searches.set(sha256, { end, isInvited });
     return await end;
