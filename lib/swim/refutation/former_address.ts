@@ -3,16 +3,17 @@
  *
  * A process that restarts without a leave may choose another address. Members then still list it as
  * live at the former address, and refuse the new one. If a push/pull shows such an entry, a few members
- * ping that address for us, once with our name and once with a random one:
+ * ping that address for us, once with our name and once with a marker as the name:
  *
  * | If                           | The address       | And we                                         |
  * | ---------------------------- | ----------------- | ---------------------------------------------- |
- * | the random name arrives here | still leads to us | leave there and return, as in a move           |
+ * | the marker arrives here      | still leads to us | leave there and return, as in a move           |
  * | else our name is answered    | has a namesake    | let the vote on the name decide                |
  * | else                         | is probably gone  | repeat push/pulls until members see it as dead |
  *
- * We ping our name there too, for lack of members. If that ping arrives here, it proves nothing: a
- * cloned machine may still have the address of its original.
+ * We ping our name there too, for lack of members, and then over TCP, in case a firewall drops UDP.
+ * If our own ping arrives here, that proves nothing: a cloned machine may still have the address of
+ * its original.
  * Members would never see an address as dead that leads to us, because we answer their probes.
  * Silence does not allow a leave, because a namesake may only be paused.
  */
@@ -21,9 +22,12 @@ import { EMPTY_BYTES } from "../../kit/bytes.ts";
 import type { NodeState, Ping } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
 import { INCARNATION_MAX, isNewer } from "../protocol/member.ts";
+import type { Streams } from "../transport/streams.ts";
 
 /** How often the pings are sent. The tries are one probe timeout apart. */
 const TRIES = 3;
+/** The try that also pings over TCP. */
+const STREAM_TRY = 2;
 /** How many members are asked to ping the address in each try. */
 const HELPERS = 3;
 
@@ -32,20 +36,24 @@ interface Check {
   readonly addr: Uint8Array;
   readonly incarnation: number;
   readonly seqNo: number;
-  readonly randomName: string;
+  readonly markerName: string;
   tries: number;
+  /** Whether our own ping has arrived here. */
+  isLocal: boolean;
   answeredBy: "nobody" | "us" | "namesake";
 }
 
 export class FormerAddress {
   readonly #core: SwimCore;
+  readonly #streams: Streams;
   readonly #repeatPushPulls: () => void;
   #running: Check | undefined;
   #last: Check | undefined;
   #hasMoved = false;
 
-  constructor(core: SwimCore, repeatPushPulls: () => void) {
+  constructor(core: SwimCore, streams: Streams, repeatPushPulls: () => void) {
     this.#core = core;
+    this.#streams = streams;
     this.#repeatPushPulls = repeatPushPulls;
   }
 
@@ -70,16 +78,15 @@ export class FormerAddress {
       incarnation !== INCARNATION_MAX;
     if (!mayBeOurs || core.self?.node.isAt(node.addr, port) !== false) return;
     const { address, addr } = core.describe(node);
-    const seqNo = core.acks.expect(() => {
-      if (check.answeredBy === "nobody") check.answeredBy = "namesake";
-    });
+    const seqNo = core.acks.expect(() => noteAck(check));
     const check: Check = {
       address,
       addr,
       incarnation,
       seqNo,
-      randomName: `former-address-${core.random.below(2 ** 30)}`,
+      markerName: `former-address-of-${core.self?.address}`,
       tries: 0,
+      isLocal: false,
       answeredBy: "nobody",
     };
     if (this.#last?.address !== address) this.#last = undefined;
@@ -90,13 +97,15 @@ export class FormerAddress {
   /** @returns whether the ping was one of ours, which needs no answer */
   takePing({ node, seqNo, sourceAddr, sourcePort }: Ping): boolean {
     const check = this.#running;
-    if (check?.randomName === node) {
+    if (check?.markerName === node) {
       check.answeredBy = "us";
       return true;
     }
     // A namesake's ping may have the same sequence number as ours, but has another source.
-    return check?.seqNo === seqNo &&
+    const isOwn = check?.seqNo === seqNo &&
       this.#core.self?.node.isAt(sourceAddr, sourcePort) === true;
+    if (isOwn) check.isLocal = true;
+    return isOwn;
   }
 
   #try(check: Check): void {
@@ -105,17 +114,25 @@ export class FormerAddress {
       return this.#end(check);
     }
     const { name, advertiseAddr, advertisePort, profile } = core.config;
-    core.sendAlone(check.address, {
+    const ping: Ping = {
       kind: "ping",
       seqNo: check.seqNo,
       node: name,
       sourceAddr: advertiseAddr,
       sourcePort: advertisePort,
       sourceNode: name,
-    });
+    };
+    core.sendAlone(check.address, ping);
+    if (check.tries === STREAM_TRY && !check.isLocal) {
+      const endMs = core.nowMs +
+        (TRIES - STREAM_TRY + 1) * profile.probeTimeoutMs;
+      this.#streams.ping({ name, address: check.address }, ping, endMs, {
+        onAnswer: () => noteAck(check),
+      });
+    }
     const helpers = core.members.pick(HELPERS, ({ isLive }) => isLive);
     for (const { address } of helpers) {
-      for (const node of [check.randomName, name]) {
+      for (const node of [check.markerName, name]) {
         core.sendAlone(address, {
           kind: "indirectPing",
           seqNo: check.seqNo,
@@ -150,4 +167,9 @@ export class FormerAddress {
     }
     core.emit({ kind: "formerAddress", address });
   }
+}
+
+/** We answer the members' pings of our name too, so the marker outweighs an ack. */
+function noteAck(check: Check): void {
+  if (check.answeredBy === "nobody") check.answeredBy = "namesake";
 }

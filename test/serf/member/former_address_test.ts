@@ -135,6 +135,14 @@ Deno.test("a clone whose own packets for the original stay on its machine loses 
   assert.deepEqual(a.events, []);
 });
 
+Deno.test("a namesake that answers only over TCP keeps its name", () => {
+  const { cluster, a, d } = four();
+  d.engine.handlePacket = () => {};
+  const clone = cluster.start("d");
+  cluster.finish(clone, cluster.join(clone, a));
+  cluster.runUntil(() => clone.hasStopped, 4_000, "the clone loses");
+});
+
 Deno.test("a namesake that is silent during one vote keeps its name", () => {
   const { cluster, others, a, d } = four();
   const clone = cluster.start("d");
