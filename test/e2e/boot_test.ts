@@ -180,6 +180,25 @@ Deno.test({
 });
 
 Deno.test({
+  name:
+    "settings from a pipe outlast the wait, which a lease on any network ends",
+  ignore: lacksUptimes(),
+  async fn() {
+    await using network = new Network();
+    const web = ipv6Machine(network);
+    const piped = `exec "$@" -config-file=<(echo '{ "node_name": "piped" }')`;
+    const through = [...withUptime(5), "bash", "-c", piped, "bash"];
+    const agent = web.start(["agent"], { through });
+    await agent.says(WAITING);
+    agent.signal("SIGSTOP");
+    web.ip("link add name lan up type bridge", "addr add 10.0.0.2/24 dev lan");
+    agent.signal("SIGCONT");
+    await agent.ready();
+    assert.equal(await addressOf(web, "piped"), "10.0.0.2:7946");
+  },
+});
+
+Deno.test({
   name: "signals end the wait with the exit codes of a running agent",
   ignore: lacksUptimes(),
   async fn() {

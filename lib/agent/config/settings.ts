@@ -128,6 +128,21 @@ export class SettingsSources {
   }
 
   /**
+   * Repeats a `merge` that has succeeded. If that fails, as for a pipe or a file with a new mistake,
+   * the earlier settings stay, as they do when a reload fails.
+   */
+  async mergeOrKeep(): Promise<MergedSettings> {
+    const [layers, merged] = [this.#layers, this.#merged];
+    try {
+      return await this.merge({ isReload: true });
+    } catch (error) {
+      if (merged === undefined) throw error;
+      this.#layers = layers;
+      return merged;
+    }
+  }
+
+  /**
    * Resolves merged settings, and checks that no two of them write the same
    * file.
    *
