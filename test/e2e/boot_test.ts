@@ -152,8 +152,8 @@ Deno.test({
     await using network = new Network();
     using folder = tempFolder();
     const vpn = [
-      "link add name wg0 up type bridge",
-      "addr add 10.8.0.2/24 dev wg0",
+      "link add name vpn0 up type bridge",
+      "addr add 10.8.0.2/24 dev vpn0",
     ];
     await Promise.all([vpn, DOCKER_BRIDGE].map(async (commands, i) => {
       const machine = network.add(`web${i}`);
@@ -181,7 +181,7 @@ Deno.test({
 
 Deno.test({
   name:
-    "settings from a pipe outlast the wait, which a lease on any network ends",
+    "settings from a pipe outlast the wait, which a lease with the default route ends",
   ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
@@ -191,10 +191,18 @@ Deno.test({
     const agent = web.start(["agent"], { through });
     await agent.says(WAITING);
     agent.signal("SIGSTOP");
-    web.ip("link add name lan up type bridge", "addr add 10.0.0.2/24 dev lan");
+    web.ip(
+      "link add name lan up type bridge",
+      "addr add 10.0.0.2/24 dev lan",
+      "route add default via 10.0.0.1",
+    );
     agent.signal("SIGCONT");
     await agent.ready();
     assert.equal(await addressOf(web, "piped"), "10.0.0.2:7946");
+    assert.match(
+      agent.stdout + agent.stderr,
+      /Keeping the settings as they were first read/,
+    );
   },
 });
 

@@ -131,12 +131,17 @@ export class SettingsSources {
    * Repeats a `merge` that has succeeded. If that fails, as for a pipe or a file with a new mistake,
    * the earlier settings stay, as they do when a reload fails.
    */
-  async mergeOrKeep(): Promise<MergedSettings> {
+  async mergeOrKeep(warn: (text: string) => void): Promise<MergedSettings> {
     const [layers, merged] = [this.#layers, this.#merged];
     try {
       return await this.merge({ isReload: true });
     } catch (error) {
       if (merged === undefined) throw error;
+      warn(
+        `Keeping the settings as they were first read: ${
+          (error as Error).message
+        }`,
+      );
       this.#layers = layers;
       return merged;
     }
