@@ -154,6 +154,7 @@ Deno.test({
     const vpn = [
       "link add name vpn0 up type bridge",
       "addr add 10.8.0.2/24 dev vpn0",
+      "route add default via 10.8.0.1",
     ];
     await Promise.all([vpn, DOCKER_BRIDGE].map(async (commands, i) => {
       const machine = network.add(`web${i}`);
@@ -181,20 +182,19 @@ Deno.test({
 
 Deno.test({
   name:
-    "settings from a pipe outlast the wait, which a lease with the default route ends",
+    "settings from a pipe outlast the wait, which any lease ends at an IPv4 site",
   ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
     const web = ipv6Machine(network);
     const piped = `exec "$@" -config-file=<(echo '{ "node_name": "piped" }')`;
     const through = [...withUptime(5), "bash", "-c", piped, "bash"];
-    const agent = web.start(["agent"], { through });
+    const agent = web.start(["agent", "-retry-join=10.0.0.1"], { through });
     await agent.says(WAITING);
     agent.signal("SIGSTOP");
     web.ip(
       "link add name lan up type bridge",
       "addr add 10.0.0.2/24 dev lan",
-      "route add default via 10.0.0.1",
     );
     agent.signal("SIGCONT");
     await agent.ready();
