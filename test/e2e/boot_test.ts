@@ -161,7 +161,11 @@ Deno.test({
       machine.ip(`addr add fd00::${i + 2}/64 dev eth0 nodad`);
       const file = folder.at(`${i}.json`);
       Deno.writeTextFileSync(file, "{}");
-      const agent = boot(machine, [`-config-file=${file}`]);
+      const agent = boot(machine, [
+        `-config-file=${file}`,
+        "-retry-join=[fd00::99]",
+        "-retry-join=10.0.0.99",
+      ]);
       await agent.says(WAITING);
       agent.signal("SIGSTOP");
       machine.ip(...commands);
