@@ -156,6 +156,9 @@ Deno.test({
       "addr add 10.8.0.2/24 dev vpn0",
       "route add default via 10.8.0.1",
     ];
+    const seed = network.add("seed");
+    seed.ip("addr add fd00::99/64 dev eth0 nodad");
+    await boot(seed, ["-bind=[::]"]).ready();
     await Promise.all([vpn, DOCKER_BRIDGE].map(async (commands, i) => {
       const machine = network.add(`web${i}`);
       machine.ip(`addr add fd00::${i + 2}/64 dev eth0 nodad`);
@@ -174,7 +177,8 @@ Deno.test({
       await untilTrue("the wait ends", () => agent.stdout.includes(READY), {
         withinMs: 180_000,
       });
-      const { stdout } = await machine.run([...SERF, "members"]);
+      const members = [...SERF, "members", `-name=${machine.name}`];
+      const { stdout } = await machine.run(members);
       assert.match(stdout, /\[fd00::\d\]:7946 +alive +role=web/);
       assert.match(
         await reachableCheck(machine),
@@ -207,6 +211,40 @@ Deno.test({
       agent.stdout + agent.stderr,
       /Keeping the settings as they were first read/,
     );
+  },
+});
+
+Deno.test({
+  name:
+    "a lease on another interface counts if the seed's name has only IPv4, or the agent is alone",
+  ignore: lacksUptimes(),
+  async fn() {
+    await using network = new Network();
+    using folder = tempFolder({ hosts: "10.0.0.1 seed.test\n" });
+    const mount = `mount --bind "$0" /etc/hosts && exec "$@"`;
+    const ownHosts = ["unshare", "-m", "sh", "-c", mount, folder.at("hosts")];
+    const through = [...withUptime(5), ...ownHosts];
+    await Promise.all([["-retry-join=seed.test"], []].map(async (flags, i) => {
+      const machine = network.add(`web${i}`);
+      machine.ip(`addr add fd00::${i + 2}/64 dev eth0 nodad`);
+      const agent = machine.start(["agent", "-node=web", ...flags], {
+        through,
+      });
+      await agent.says(WAITING);
+      machine.ip(
+        "link add name lan up type bridge",
+        "addr add 10.0.0.2/24 dev lan",
+      );
+      await untilTrue("the wait ends", () => agent.stdout.includes(READY), {
+        withinMs: 180_000,
+      });
+      // With a seed, it has no need to move.
+      if (i === 0) assert.doesNotMatch(agent.stdout, /fd00::/);
+      await untilTrue(
+        "it advertises the lease",
+        async () => await addressOf(machine, "web") === "10.0.0.2:7946",
+      );
+    }));
   },
 });
 
