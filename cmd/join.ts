@@ -15,6 +15,7 @@ import { agentCommand, type Command } from "./cli/command.ts";
 import { booleanFlag } from "./cli/flags.ts";
 import { liveCount, ownMember } from "./cli/progress.ts";
 import type { Terminal } from "./cli/terminal.ts";
+import { JOIN_ERROR } from "../lib/kit/wording.ts";
 
 /**
  * The gossip port that is assumed when a provider returns an address without a
@@ -54,7 +55,7 @@ export const command: Command = agentCommand({
     if (positionals.length === 0) {
       return call.failUsage("At least one address to join must be specified.");
     }
-    const errorText = "Error joining the cluster";
+    const errorText = JOIN_ERROR;
     let provided: readonly string[];
     try {
       provided = await call.countDown(

@@ -11,6 +11,7 @@ import { textFlag } from "./cli/flags.ts";
 import { formatFlag } from "./cli/format.ts";
 import { fieldInGoSyntax } from "./monitor/go_syntax.ts";
 import { untilInterrupted } from "./cli/watch.ts";
+import { UNKNOWN_LOG_LEVEL } from "../lib/kit/wording.ts";
 
 const REMOTE_ENDED_TEXT =
   "\nRemote side ended the monitor! This usually means that the\n" +
@@ -73,7 +74,7 @@ export const command: Command = agentCommand({
       const end = await untilInterrupted(terminal, follow);
       if (end instanceof Error) {
         call.fail(`Error starting monitor: ${end.message}`);
-        if (/log level/.test(end.message)) {
+        if (end.message.startsWith(UNKNOWN_LOG_LEVEL)) {
           terminal.err(
             "    -log-level takes trace, debug, info, warn or err\n",
           );

@@ -16,12 +16,25 @@ import { agentCommand, type Command } from "./cli/command.ts";
 import { plainError } from "./cli/plain_error.ts";
 import { pagesOf, RETENTION_HELP, retentionText, shownTime } from "./events.ts";
 import { booleanFlag, textFlag } from "./cli/flags.ts";
+import { auditText, KEY_HABITS, patternOf } from "../lib/kit/wording.ts";
 
 /** Parses a line of the audit log; see `docs/reference/access.md`. */
-const CHANGE = /^token=(\S+) from=(\S+) change="(.*)" result=(\w+|".*")$/s;
+const CHANGE = new RegExp(
+  `^${patternOf(auditText, "(\\S+)", "(\\S+)", '"(.*)"', '(\\w+|".*")')}$`,
+  "s",
+);
 /** Matches the audit log's line for a request that a command sends for its own bookkeeping. */
-const INTERNAL_CHANGE =
-  / change="(keys habits|query serf-(?:checks|config|drain-note|rollout))" result=ok$/;
+const INTERNAL_CHANGE = new RegExp(
+  `${
+    patternOf(
+      auditText,
+      ".*",
+      ".*",
+      `"(${KEY_HABITS}|query serf-(?:checks|config|drain-note|rollout))"`,
+      "ok",
+    )
+  }$`,
+);
 
 export const command: Command = agentCommand({
   help: `timeline [options]

@@ -20,6 +20,7 @@ import { type JsonValue, renderJson } from "../../lib/kit/json_writer.ts";
 import { summarizeSecurity } from "./security.ts";
 import { plainError } from "../cli/plain_error.ts";
 import type { Terminal } from "../cli/terminal.ts";
+import { DEPRECATION, WARNING } from "../../lib/kit/wording.ts";
 
 /**
  * Validates the configuration and prints the result.
@@ -117,8 +118,11 @@ export function agentMessage(message: string, terminal: Terminal): string {
 }
 
 function warningCount(notes: readonly string[]): string {
-  const count = notes.filter((note) => /^(Deprecation w|W)arning: /.test(note))
-    .length;
+  const count =
+    notes.filter((note) =>
+      note.startsWith(WARNING) || note.startsWith(DEPRECATION)
+    )
+      .length;
   if (count === 0) return "";
   return count === 1 ? ", with 1 warning" : `, with ${count} warnings`;
 }

@@ -3,19 +3,45 @@
  * cause at the end. Pipes and files get them unchanged, because scripts read them.
  */
 
-const BIND_CHAIN =
-  /^Failed to start the Serf agent: Error creating Serf: Failed to create memberlist: .* listen (?:tcp|udp) (\S+): (?:bind: )?/;
-const JOIN_LIST =
-  /^(?:Error joining the cluster: )?\d+ errors? occurred:\n(\t\* Failed to .*(?:\n\t\* .*)*)/;
-const JOIN_ITEM =
-  /^\t\* Failed to join (\S+): (?:dial tcp (\S+): (?:connect: )?)?/gm;
+import {
+  decodingErrorText,
+  ERRORS_OCCURRED,
+  invalidKeysText,
+  JOIN_ERROR,
+  joinFailureText,
+  patternOf,
+  problemListText,
+  resolveFailureText,
+  suggestionText,
+} from "../../lib/kit/wording.ts";
+import { bindText } from "../../lib/system/start_error.ts";
+
+const BIND_CHAIN = new RegExp(
+  `^${patternOf(bindText, ".*")} listen (?:tcp|udp) (\\S+): (?:bind: )?`,
+);
+const JOIN_LIST = new RegExp(
+  `^(?:${JOIN_ERROR}: )?\\d+ errors?${ERRORS_OCCURRED}\n(\t\\* (?:${
+    patternOf(joinFailureText, ".*", ".*")
+  }|${patternOf(resolveFailureText, ".*", ".*")})(?:\n\t\\* .*)*)`,
+);
+const JOIN_ITEM = new RegExp(
+  `^\t\\* ${
+    patternOf(joinFailureText, "(\\S+)", "(?:dial tcp (\\S+): (?:connect: )?)?")
+  }`,
+  "gm",
+);
 /** Matches the file, its problems, and our own hints below them. */
-const DECODING =
-  /Error decoding '(.*)': \d+ error\(s\) decoding:\n\n((?:\* .*\n)+)((?: {4}.*\n?)+)/;
+const DECODING = new RegExp(patternOf(
+  decodingErrorText,
+  "(.*)",
+  patternOf(problemListText, "\\d+", "((?:\\* .*\n)+)((?: {4}.*\n?)+)"),
+));
 /** Matches Go's words for a file that is not JSON, before our hint, which has the place and the cause. */
-const SYNTAX = /Error decoding '(.*?)': .*\n {4}(?=\1, )/;
-const UNKNOWN_KEYS = /^'' has invalid keys: /;
-const SUGGESTION = /did you mean (".*") instead of (".*")\?$/;
+const SYNTAX = new RegExp(
+  patternOf(decodingErrorText, "(.*?)", ".*\n {4}(?=\\1, )"),
+);
+const UNKNOWN_KEYS = new RegExp(`^${patternOf(invalidKeysText, "", "")}`);
+const SUGGESTION = new RegExp(`${patternOf(suggestionText, "(.*)", "(.*)")}$`);
 
 /** Returns the message with its cause first. Any other message stays as it is. */
 export function plainError(message: string): string {
@@ -52,7 +78,7 @@ function decodingText(
       `${file}, ${
         hint.trim().replace(
           SUGGESTION,
-          "there is no setting $2. Did you mean $1?",
+          'there is no setting "$2". Did you mean "$1"?',
         )
       }`
     )

@@ -6,6 +6,7 @@
  */
 
 import { widthOf } from "./width.ts";
+import { LINE_EDIT } from "../../lib/kit/wording.ts";
 
 /** A text in quotes. An apostrophe within a word neither begins nor ends one. */
 const QUOTED = String.raw`\x60[^\x60]*\x60|"[^"]*"|'(?:[^']|'(?=\w))*'`;
@@ -13,7 +14,7 @@ const QUOTED = String.raw`\x60[^\x60]*\x60|"[^"]*"|'(?:[^']|'(?=\w))*'`;
 const COMMAND = String
   .raw`(?<=^ *|[:;] |\b[Rr]un )(?:serf|openssl) (?:${QUOTED}|[^'"\x60])*?(?:[.,;](?= )|$)`;
 /** A line for another file, such as root's list of commands. Nothing marks its end. */
-const FILE_LINE = String.raw`(?<=\b(?:[Aa]dd to|[Dd]elete from) /\S+: ).+`;
+const FILE_LINE = `(?<=${LINE_EDIT}).+`;
 /** A flag, if its value in quotes or its `KEY=VALUE` follows. */
 const FLAG = String.raw`-[a-z-]+ (?=['"]|[^ =]+=)`;
 /** Matches the spaces before a piece that must not be broken, and that piece. */

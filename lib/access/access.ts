@@ -47,6 +47,7 @@ import type { AgentLog } from "../log/log.ts";
 import { reachOfHost } from "./open_ports.ts";
 import { UiTokens } from "./ui_tokens.ts";
 import { runStartupStep, setupText } from "../system/start_error.ts";
+import { auditText } from "../kit/wording.ts";
 
 /**
  * The longest wait for an expiry before the wall clock is read again. A timer
@@ -166,14 +167,14 @@ export class AgentAccess implements AccessControl, RpcAccess {
     const outcome = /^\w+$/.test(result)
       ? result
       : quoteText(shortText(result));
-    this.#log.log("INFO", `${changeText(author, what)} result=${outcome}`);
+    this.#log.log("INFO", changeText(author, what, outcome));
   }
 
   refuse(author: Author, what: string): void {
     this.#counts.denials.add();
     this.#lines.logProblem(
       "WARN",
-      `${changeText(author, what)} result=refused`,
+      changeText(author, what, "refused"),
     );
   }
 
@@ -257,7 +258,11 @@ export class AgentAccess implements AccessControl, RpcAccess {
   }
 }
 
-function changeText({ name, from }: Author, what: string): string {
+function changeText(
+  { name, from }: Author,
+  what: string,
+  result: string,
+): string {
   const shown = shortText(what, CHANGE_LENGTH_MAX);
-  return `agent.access: token=${name} from=${from} change=${quoteText(shown)}`;
+  return `agent.access: ${auditText(name, from, quoteText(shown), result)}`;
 }

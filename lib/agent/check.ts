@@ -58,6 +58,7 @@ import {
   startText,
 } from "../system/start_error.ts";
 import { allWarnings } from "./warnings.ts";
+import { WARNING } from "../kit/wording.ts";
 
 /** The maximum number of errors listed. A file that is not a configuration may have thousands. */
 const PROBLEMS_MAX = 40;
@@ -121,7 +122,7 @@ export async function checkConfiguration(
     problems.push(`There are ${errors.length - PROBLEMS_MAX} more errors`);
   }
   const warn = (warnings: readonly string[]) =>
-    warnings.map((warning) => `Warning: ${warning}`);
+    warnings.map((warning) => WARNING + warning);
   if (isUnreadable) {
     return {
       problems,

@@ -18,6 +18,7 @@ import { RpcErrorText } from "../rpc/protocol.ts";
 import { decodeBody, type Request } from "../rpc/request.ts";
 import { stop } from "../rpc/requests.ts";
 import { reportError } from "../platform/mod.ts";
+import { CLIENT_CLOSED } from "../kit/wording.ts";
 
 const READ_BYTES = 65_536;
 
@@ -32,7 +33,6 @@ const REQUEST_GRACE_MS = 50_000;
 /** After this many keep-alives without a byte from the agent, we send no more until one arrives. */
 const KEEP_ALIVES_MAX = 120;
 
-const CLIENT_CLOSED = "client closed";
 /** The error for a port that answers our plaintext with a TLS alert. */
 const NEEDS_TLS =
   `${CLIENT_CLOSED}: this port speaks TLS, so its address must begin with tls://`;

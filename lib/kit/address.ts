@@ -9,6 +9,7 @@
  */
 
 import { hexText } from "./bytes.ts";
+import { MISSING_PORT } from "./wording.ts";
 
 /** Where a packet or stream goes: an IP address in text form and a port. */
 export interface HostPort {
@@ -57,12 +58,12 @@ export function formatEndpoint(ip: string, port: number): string {
 export function splitHostPort(text: string): HostPort {
   const refused = (why: string) => new SyntaxError(`address ${text}: ${why}`);
   const colon = text.lastIndexOf(":");
-  if (colon < 0) throw refused("missing port in address");
+  if (colon < 0) throw refused(MISSING_PORT);
   let host = text.slice(0, colon);
   if (text.startsWith("[")) {
     const close = text.indexOf("]");
     if (close < 0) throw refused("missing ']' in address");
-    if (close + 1 === text.length) throw refused("missing port in address");
+    if (close + 1 === text.length) throw refused(MISSING_PORT);
     if (close + 1 !== colon) throw refused("too many colons in address");
     host = text.slice(1, close);
   } else if (host.includes(":")) throw refused("too many colons in address");

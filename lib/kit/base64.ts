@@ -7,6 +7,8 @@
  * Source: Go, package encoding/base64, `StdEncoding.DecodeString`.
  */
 
+import { NOT_BASE64 } from "./wording.ts";
+
 const ALPHABET =
   "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
@@ -48,5 +50,5 @@ export function decodeBase64(text: string): Uint8Array {
 }
 
 function illegal(at: number): SyntaxError {
-  return new SyntaxError(`illegal base64 data at input byte ${at}`);
+  return new SyntaxError(`${NOT_BASE64} at input byte ${at}`);
 }

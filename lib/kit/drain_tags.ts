@@ -1,6 +1,7 @@
 /** The tags of a drained member: `drain=yes`, and optionally `drain.reason=new disk`. */
 
 import { utf8Bytes } from "./bytes.ts";
+import { patternOf } from "./wording.ts";
 
 export const DRAIN_REASON_TAG = "drain.reason";
 /** Longest reason, bytes. All tags of a member share 512 bytes. */
@@ -27,5 +28,7 @@ export function failedRolloutReason(name: string): string {
 
 /** The name of the rollout in a `failedRolloutReason`; `undefined` for any other reason. */
 export function failedRolloutIn(reason = ""): string | undefined {
-  return /^rollout (.+) did not succeed$/s.exec(reason)?.[1];
+  return new RegExp(`^${patternOf(failedRolloutReason, "(.+)")}$`, "s").exec(
+    reason,
+  )?.[1];
 }

@@ -18,6 +18,7 @@
  */
 
 import { quoteText } from "./quote.ts";
+import { ERRORS_OCCURRED } from "./wording.ts";
 
 /**
  * Characters that are always escaped. Line feeds, and carriage returns before them, are not
@@ -60,7 +61,7 @@ export function visibleEntry(text: string): string {
   const lines = text.split("\n");
   const start = 1 +
     lines.findIndex((line, i) =>
-      line.endsWith(" occurred:") && isItem(lines[i + 1])
+      line.endsWith(ERRORS_OCCURRED) && isItem(lines[i + 1])
     );
   if (start === 0) return visibleLine(text);
   let end = start;

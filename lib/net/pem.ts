@@ -27,6 +27,7 @@ const OTHER_BLOCKS: readonly (readonly [
   label: RegExp,
   text: string,
   command: string,
+  isOtherKind?: true,
 ])[] = [
   [
     /^(TRUSTED|X509) CERTIFICATE$/,
@@ -49,8 +50,8 @@ const OTHER_BLOCKS: readonly (readonly [
     "ssh-keygen -p -m PEM -f FILE",
   ],
   [/PUBLIC KEY$/, "only a public key", ""],
-  [/PRIVATE KEY$/, "a private key, but no certificate", ""],
-  [/^CERTIFICATE$/, "a certificate, but no private key", ""],
+  [/PRIVATE KEY$/, "a private key, but no certificate", "", true],
+  [/^CERTIFICATE$/, "a certificate, but no private key", "", true],
 ];
 
 const WANTED: Readonly<Record<PemKind, RegExp>> = {
@@ -61,6 +62,8 @@ const WANTED: Readonly<Record<PemKind, RegExp>> = {
 /** A file does not contain the certificate or key that was expected. */
 export class PemError extends Error {
   override name = "PemError";
+  /** Whether the file has a key where a certificate was expected, or the reverse. */
+  hasOtherKind = false;
 
   /** @param command a command that converts the file; `FILE` in it stands for the path */
   constructor(path: string, text: string, command = "") {
@@ -123,9 +126,11 @@ function otherError(
   kind: PemKind,
   labels: readonly string[],
 ): PemError {
-  for (const [label, text, command] of OTHER_BLOCKS) {
+  for (const [label, text, command, isOtherKind = false] of OTHER_BLOCKS) {
     if (labels.some((each) => label.test(each))) {
-      return new PemError(path, `has ${text}`, command);
+      const error = new PemError(path, `has ${text}`, command);
+      error.hasOtherKind = isOtherKind;
+      return error;
     }
   }
   const begin = `-----BEGIN ${kind.toUpperCase()}-----`;

@@ -19,6 +19,7 @@ import {
 import { quoteText } from "../kit/quote.ts";
 import { trimWhere } from "../kit/trim.ts";
 import { type Lookup, lookupAddresses } from "./lookup.ts";
+import { MISSING_PORT } from "../kit/wording.ts";
 
 export type { Lookup };
 
@@ -166,7 +167,7 @@ function isPortMissing(text: string): boolean {
     splitText(text);
     return false;
   } catch (error) {
-    return (error as Error).message.endsWith(": missing port in address");
+    return (error as Error).message.endsWith(`: ${MISSING_PORT}`);
   }
 }
 

@@ -11,6 +11,7 @@ import type { Conn } from "../platform/contract.ts";
 import { reportError } from "../platform/mod.ts";
 import { opened } from "../platform/node/conn.ts";
 import { lookupAddresses, needsNoNameServer } from "./lookup.ts";
+import { NOT_TRUSTED } from "../kit/wording.ts";
 
 /**
  * Connects with TLS, and accepts any certificate.
@@ -92,7 +93,7 @@ function rejectionReason(
   const known = [...trusted.matchAll(CERTIFICATES)]
     .map(([, base64 = ""]) => base64.replace(/\s/g, ""));
   if (!certificate || !known.includes(certificate.raw.toString("base64"))) {
-    return "it is not one of the trusted certificates";
+    return NOT_TRUSTED;
   }
   const { validFrom, validTo } = certificate;
   const nowMs = Date.now();

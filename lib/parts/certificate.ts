@@ -8,7 +8,7 @@ import {
   type CertificateSource,
   checkCertificate,
 } from "../net/certificate.ts";
-import { type PemKind, readPem } from "../net/pem.ts";
+import { PemError, type PemKind, readPem } from "../net/pem.ts";
 import {
   runStartupStep,
   SettingError,
@@ -68,7 +68,7 @@ async function textOf(
     return await readPem(files[setting], kind);
   } catch (cause) {
     const { message } = cause as Error;
-    const hint = / but no (certificate|private key)$/.test(message)
+    const hint = cause instanceof PemError && cause.hasOtherKind
       ? "\n    Are 'tls_cert_file' and 'tls_key_file' the wrong way round?"
       : "";
     throw new SettingError(message + hint, { cause, setting });

@@ -38,6 +38,7 @@ import {
   otherDirectoryFor,
   WorkingDirectoryError,
 } from "./working_directory.ts";
+import { exitStatusText } from "../kit/wording.ts";
 
 const IS_WINDOWS = Deno.build.os === "windows";
 const SLOW_MS = 1_000;
@@ -330,7 +331,7 @@ async function killWithOutput(
 export function failureText(end: ProgramEnd): string | undefined {
   switch (end.kind) {
     case "exited":
-      return end.code === 0 ? undefined : `exit status ${end.code}`;
+      return end.code === 0 ? undefined : exitStatusText(end.code);
     case "signaled":
       return `signal: ${SIGNAL_TEXTS.get(end.signal) ?? end.signal}`;
     case "timedOut":

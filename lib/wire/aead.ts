@@ -29,6 +29,7 @@ import {
   VERSION_BYTES,
 } from "./seal_size.ts";
 import { WireError } from "./wire_error.ts";
+import { NO_KEY_FITS } from "../kit/wording.ts";
 
 /** The platform's ciphers by the length of the key; it lacks AES-192-GCM. */
 const CIPHERS: Readonly<
@@ -107,7 +108,7 @@ export function open(
     onKey?.(key);
     return version === 0 ? unpad(message) : message;
   }
-  throw new WireError("badKey", "no installed keys could decrypt the message");
+  throw new WireError("badKey", NO_KEY_FITS);
 }
 
 /** Returns `undefined` if the key is wrong or the bytes were changed. */

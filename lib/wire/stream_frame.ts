@@ -48,6 +48,7 @@ import {
   STREAM_BYTES_MAX,
 } from "./stream_body.ts";
 import { WireError, type WireErrorCode } from "./wire_error.ts";
+import { ONLY_LOCAL_ENCRYPTS, ONLY_REMOTE_ENCRYPTS } from "../kit/wording.ts";
 
 export { encodePushPull, encodeStreamMessage } from "./stream_body.ts";
 
@@ -233,7 +234,7 @@ export class StreamReader {
       if (!isEncrypting(this.#config)) {
         throw new WireError(
           "notConfigured",
-          "remote state is encrypted and encryption is not configured",
+          ONLY_REMOTE_ENCRYPTS,
         );
       }
       this.#phase = { kind: "frame" };
@@ -242,7 +243,7 @@ export class StreamReader {
     if (isEncrypting(this.#config) && this.#config.verifyIncoming) {
       throw new WireError(
         "notEncrypted",
-        "encryption is configured but remote state is not encrypted",
+        ONLY_LOCAL_ENCRYPTS,
       );
     }
     if (this.#config.speaksBoth) this.#otherKey = PLAINTEXT;

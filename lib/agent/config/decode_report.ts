@@ -24,6 +24,12 @@ import { isKnown, settingsIn } from "./ignored.ts";
 import { guardsIn } from "./lost_guards.ts";
 import { FILE_SETTINGS, isJobList, type UnreadSettings } from "./table.ts";
 import { settingMeantBy } from "./unknown_keys.ts";
+import {
+  decodingErrorText,
+  invalidKeysText,
+  problemListText,
+  suggestionText,
+} from "../../kit/wording.ts";
 
 export const HINT_INDENT = "    ";
 /**
@@ -143,8 +149,10 @@ export class DecodeReport {
    * Builds the complete error message for a file that has only this problem.
    */
   #refusalOf(text: string, hint: string): string {
-    return `Error decoding '${this.#path}': 1 error(s) decoding:\n\n` +
-      `* ${text}\n${HINT_INDENT}${hint}`;
+    return decodingErrorText(
+      this.#path,
+      problemListText("1", `* ${text}\n${HINT_INDENT}${hint}`),
+    );
   }
 
   // --- Problems -------------------------------------------------------------
@@ -212,7 +220,7 @@ export class DecodeReport {
     if (keys.length === 0) return;
     const shown = keys.sort().slice(0, KEYS_SHOWN);
     const more = keys.length - shown.length;
-    const text = `'${name}' has invalid keys: ${shown.join(", ")}` +
+    const text = invalidKeysText(name, shown.join(", ")) +
       (more > 0 ? ` and ${more} more` : "");
     this.#addProblem(text, ...shown.flatMap(hintsOf));
   }
@@ -241,7 +249,7 @@ export class DecodeReport {
         // is a misspelling.
         meant === name.toLowerCase() && where === this.#writtenKey
           ? `"${name}" and "${meant}" are the same key`
-          : `did you mean "${meant}" instead of "${name}"?`,
+          : suggestionText(meant, name),
         where,
       ),
     ];
@@ -260,7 +268,7 @@ export class DecodeReport {
     const problems = this.#problems.sort((a, b) => compareText(a.text, b.text));
     const lines = problems.map(({ text }) => `* ${text}`);
     const text = count > 0
-      ? `${count} error(s) decoding:\n\n${lines.join("\n")}`
+      ? problemListText(`${count}`, lines.join("\n"))
       : badDurations[0]?.text;
     if (text === undefined) return {};
     const hints = [...problems, ...badDurations].flatMap(({ hints }) => hints)

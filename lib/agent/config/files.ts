@@ -25,6 +25,7 @@ import { decodeConfig, type DecodedConfig } from "./decode.ts";
 import { LOCAL_CONFIG } from "./local_config.ts";
 import type { SettingsLayer } from "./table.ts";
 import type { DirectoryListing } from "./unread_files.ts";
+import { decodingErrorText } from "../../kit/wording.ts";
 
 /**
  * Matches the lock files of Emacs (`.#x`) and the metadata files of macOS
@@ -190,7 +191,7 @@ function decoded(bytes: Uint8Array, origin: string): ConfigFile {
     layer: { ...layer, origin },
     isUnreadable,
     ...(problem !== undefined && {
-      error: new ConfigError(`Error decoding '${origin}': ${problem}`),
+      error: new ConfigError(decodingErrorText(origin, problem)),
     }),
   };
 }

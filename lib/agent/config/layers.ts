@@ -23,6 +23,7 @@ import {
   SETTINGS,
   type SettingsLayer,
 } from "./table.ts";
+import { NO_EXPLICIT_IP } from "../../kit/wording.ts";
 
 export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
   const merged: Record<string, unknown> = { ...DEFAULT_SETTINGS };
@@ -200,7 +201,7 @@ const BIND_HINTS: readonly (readonly [RegExp, string])[] = [
   ],
   [/cannot assign requested address$/, "must name an address of this machine"],
   [
-    /explicit IP not provided$/,
+    new RegExp(`${NO_EXPLICIT_IP}$`),
     "or -advertise must name an address, since this machine has no address that other members can reach; " +
     "127.0.0.1 is enough for a local test",
   ],

@@ -52,6 +52,7 @@ import {
   type SettingsLayer,
 } from "./table.ts";
 import type { PlainSettings } from "./agent_settings.ts";
+import { DEPRECATION, WARNING } from "../../kit/wording.ts";
 
 /** Gossip port of an address without a port. */
 export const DEFAULT_BIND_PORT = 7946;
@@ -256,11 +257,11 @@ export function mergeSettings(
   }
   const say = (message: string) => world.say?.(message);
   if (role !== "") {
-    say("Deprecation warning: 'Role' has been replaced with 'Tags'");
+    say(`${DEPRECATION}'Role' has been replaced with 'Tags'`);
   }
   const clampToMinimum = (name: string, ms: number) => {
     if (ms >= WAIT_MS_MIN) return ms;
-    say(`Warning: '${name}' is too low. Setting to 1s`);
+    say(`${WARNING}'${name}' is too low. Setting to 1s`);
     return WAIT_MS_MIN;
   };
   const result = {
@@ -276,7 +277,7 @@ export function mergeSettings(
       merged.broadcastTimeoutMs,
     ),
   };
-  for (const warning of partWarnings) say(`Warning: ${warning}`);
+  for (const warning of partWarnings) say(`${WARNING}${warning}`);
   return result;
 }
 

@@ -29,6 +29,16 @@ export const NOT_SELECTED =
 export const KEPT_IN_POOL =
   "the cache pool retains it, with its share of the keys";
 
+/** Makes a plug-in's warning of a view's text, such as "retains web1 because ...". */
+export function listWarning(text: string): string {
+  return `The list ${text}`;
+}
+
+/** The start of the warning of a start or reload about a plug-in's file. */
+export function cannotWriteText(plugin: string): string {
+  return `The plug-in ${plugin} cannot write `;
+}
+
 /** The maximum number of servers that one finding names. */
 const SHOWN_MAX = 3;
 /** The longest list of servers, in characters. It must fit into a query response. */

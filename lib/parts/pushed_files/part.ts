@@ -11,6 +11,7 @@ import {
 } from "../../rpc/requests.ts";
 import type { Part } from "../part.ts";
 import { SETTINGS } from "./settings.ts";
+import { NO_LARGE_PAYLOADS } from "../../kit/wording.ts";
 
 export const pushedFiles = {
   stage: "files",
@@ -21,7 +22,7 @@ export const pushedFiles = {
   requests: { eventPart, keepConfig, configVersions, configContent },
   refusal: (request: string): string =>
     request === "eventPart"
-      ? "This agent does not accept large payloads; see bodies_dir"
+      ? `${NO_LARGE_PAYLOADS}; see bodies_dir`
       : "This agent does not accept configs; set bodies_dir on each member, and restart them",
   load: () => import("./open.ts"),
 } as const satisfies Part;

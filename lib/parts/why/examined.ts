@@ -5,18 +5,26 @@
 
 import type { DiagnosisInput } from "./evidence.ts";
 import { type ConnectivityResult, isAnswered, isLate } from "./symptoms.ts";
+import { patternOf } from "../../kit/wording.ts";
 
 const CHECKS = "the results of its checks, if it has any";
 const OWN_RECORDS = "what it recorded itself";
 const OBSERVERS = "what the other members saw";
 const BALANCERS = "what load balancers report";
+const CHECKED = "Checked: ";
+const ANSWERED = "pings answered";
+const LONG_PING = "a long ping too";
+const TCP_WORKS = "TCP works";
 const NOT_CHECKED = " Not checked: ";
 
 /** The short form of each phrase of `examinedText`. A test that had a bad result keeps its words. */
 const SHORT_FORMS: readonly (readonly [string | RegExp, string])[] = [
-  [/^Checked: the network paths from (.*) \((.*)\)/, "Checked from $1: $2"],
-  ["pings answered, a long ping too", "pings"],
-  ["TCP works", "TCP"],
+  [
+    new RegExp(`^${CHECKED}${patternOf(pathsText, "(.*)", "(.*)")}`),
+    "Checked from $1: $2",
+  ],
+  [`${ANSWERED}, ${LONG_PING}`, "pings"],
+  [TCP_WORKS, "TCP"],
   [CHECKS, "its checks"],
   [OWN_RECORDS, "its own records"],
   [OBSERVERS, "other members"],
@@ -41,7 +49,7 @@ export function examinedText(given: DiagnosisInput): string {
   const seen: string[] = [];
   const unseen: string[] = [];
   if (testResult !== undefined) {
-    seen.push(`the network paths from ${originator} (${pathText(testResult)})`);
+    seen.push(pathsText(originator, pathText(testResult)));
     unseen.push("the network paths from other members");
   } else {
     if (subject === originator && testResults.size > 0) {
@@ -60,7 +68,11 @@ export function examinedText(given: DiagnosisInput): string {
   (hasObservers ? seen : unseen).push(OBSERVERS);
   (balancers.length > 0 ? seen : unseen).push(BALANCERS);
   unseen.push("its disk and log");
-  return `Checked: ${seen.join("; ")}.${NOT_CHECKED}${unseen.join("; ")}.`;
+  return `${CHECKED}${seen.join("; ")}.${NOT_CHECKED}${unseen.join("; ")}.`;
+}
+
+function pathsText(originator: string, results: string): string {
+  return `the network paths from ${originator} (${results})`;
 }
 
 function pathText(testResult: ConnectivityResult): string {
@@ -69,8 +81,8 @@ function pathText(testResult: ConnectivityResult): string {
     ? ""
     : `${pings.answered} of ${pings.sent} `;
   return [
-    `${count}pings answered${isLate(testResult) ? " late" : ""}`,
-    longMs === undefined ? "no long ping" : "a long ping too",
-    stream === "answered" ? "TCP works" : "no answer over TCP",
+    `${count}${ANSWERED}${isLate(testResult) ? " late" : ""}`,
+    longMs === undefined ? "no long ping" : LONG_PING,
+    stream === "answered" ? TCP_WORKS : "no answer over TCP",
   ].join(", ");
 }

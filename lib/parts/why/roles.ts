@@ -21,6 +21,7 @@ import {
 } from "../../views/summary.ts";
 import {
   lastingDown,
+  listWarning,
   type PluginFinding,
   pluginState,
   worstFinding,
@@ -32,6 +33,7 @@ import {
   listed,
   nodeArgument,
 } from "./check.ts";
+import { RETAINS } from "../../kit/wording.ts";
 
 /** The state of the roles and of the plug-ins, as one agent sees it. */
 export interface RolesReport {
@@ -120,7 +122,7 @@ function causes(
   if (level === "ok" || isGraver || isStuck) return false;
   const broken = role.members.filter(isBroken).map(({ name }) => name);
   if (worstFinding(status) === undefined) {
-    return text.startsWith("The list retains ") &&
+    return text.startsWith(listWarning(RETAINS)) &&
       broken.some((name) => text.includes(quoteText(name)));
   }
   const { roles = [] } = status.traffic ?? status.pool ?? {};

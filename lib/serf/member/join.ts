@@ -15,6 +15,7 @@ import type { JoinListener, JoinTarget } from "../../swim/engine.ts";
 import type { JoinOutcome, OperationId } from "../../swim/output.ts";
 import { type SerfCore, StateError } from "../core.ts";
 import type { OwnIntents } from "./own_intent.ts";
+import { ERRORS_OCCURRED } from "../../kit/wording.ts";
 
 const WAITING_MAX = 256;
 
@@ -149,5 +150,5 @@ export class Joins {
 export function joinErrorText(errors: readonly string[]): string {
   const noun = errors.length === 1 ? "error" : "errors";
   const items = errors.map((error) => `\t* ${oneLine(error)}\n`);
-  return `${errors.length} ${noun} occurred:\n${items.join("")}\n`;
+  return `${errors.length} ${noun}${ERRORS_OCCURRED}\n${items.join("")}\n`;
 }

@@ -36,12 +36,12 @@ import type { Timer } from "../../kit/deadlines.ts";
 import type { OperationId } from "../../swim/output.ts";
 import { type SerfCore, StateError } from "../core.ts";
 import type { OwnIntents } from "./own_intent.ts";
+import { LEAVE_TIMEOUT } from "../../kit/wording.ts";
 
 /**
  * The same text as in HashiCorp's Serf, whose version 0.9.4 fails a leave with this error. Later
  * releases only log it.
  */
-const UNACKED_TEXT = "timeout while waiting for graceful leave";
 
 /**
  * The shortest and longest pause between the acks for the intent and the departure, ms. Within this
@@ -164,7 +164,7 @@ export class Departures {
     const leave = this.#leave;
     if (leave === undefined) return;
     if (leave.step === "propagating") return this.#finishLeave(leave);
-    if (leave.step === "spreadingIntent") this.#core.log("WARN", UNACKED_TEXT);
+    if (leave.step === "spreadingIntent") this.#core.log("WARN", LEAVE_TIMEOUT);
     this.#leaveSwim(leave);
   }
 
@@ -240,7 +240,7 @@ export class Departures {
     this.#core.events.flush();
     if (!this.#isUnacked) return this.#core.finish(operation);
     this.#core.log("WARN", "No member has acknowledged our leave");
-    this.#core.finish(operation, { error: UNACKED_TEXT });
+    this.#core.finish(operation, { error: LEAVE_TIMEOUT });
   }
 
   #sendUntilAcked(intent: Uint8Array): void {

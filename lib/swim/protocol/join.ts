@@ -12,6 +12,12 @@
 import type { NodeState } from "../../wire/messages.ts";
 import type { JoinOutcome } from "../output.ts";
 import { FIRST_BYTE_MS } from "../transport/inbound_streams.ts";
+import {
+  joinFailureText,
+  NO_KEY_FITS,
+  patternOf,
+  resolveFailureText,
+} from "../../kit/wording.ts";
 
 /** Maximum number of addresses that a join tries at the same time. */
 const TRIED_AT_ONCE = 16;
@@ -23,6 +29,9 @@ export const LEAD_MS = 1_000;
  * refuses the request, for example because of its label, closes the stream at once.
  */
 const LATE_EOF_TEXT = "timed out at the other end: EOF";
+const UNANSWERED = new RegExp(
+  `^${patternOf(resolveFailureText, ".*", "")}|: (dial|read) tcp |: EOF$`,
+);
 
 /**
  * Whether an error of a join says that the target has accepted the connection, but that one side
@@ -35,7 +44,7 @@ export function isBusyError(error: string): boolean {
 
 /** Whether an error of a join says that no answer has come from the target, for whatever reason. */
 export function isUnansweredError(error: string): boolean {
-  return /^Failed to resolve |: (dial|read) tcp |: EOF$/.test(error);
+  return UNANSWERED.test(error);
 }
 
 /** One address to join. */
@@ -140,6 +149,6 @@ export class Join {
 function errorText(target: JoinTarget | undefined, why: string): string {
   const address = target?.address ?? "";
   const host = address.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
-  const capitalized = why.startsWith("no installed") ? `N${why.slice(1)}` : why;
-  return `Failed to join ${host}: ${capitalized}`;
+  const capitalized = why.startsWith(NO_KEY_FITS) ? `N${why.slice(1)}` : why;
+  return joinFailureText(host, capitalized);
 }

@@ -19,6 +19,11 @@ import {
   record,
   text,
 } from "../../../kit/schema.ts";
+import {
+  broadcastTimeoutText,
+  LEAVE_TIMEOUT,
+  patternOf,
+} from "../../../kit/wording.ts";
 
 const AGENT = object({
   name: text("Name of the agent's member"),
@@ -33,6 +38,9 @@ const TAGS = record(text("The value"), "The agent's tags");
 
 const TAGS_CHANGED =
   "the tags have changed on this agent, but no other member has confirmed them yet";
+const UNACKED = new RegExp(
+  `^(${LEAVE_TIMEOUT}|${patternOf(broadcastTimeoutText, ".*")})`,
+);
 
 /**
  * Waits for a change. If only its broadcast times out, the change has happened, and the error says
@@ -46,7 +54,7 @@ async function explainTimeout(
     await change;
   } catch (cause) {
     const { message } = cause as Error;
-    if (!/^timeout (while )?waiting for /.test(message)) throw cause;
+    if (!UNACKED.test(message)) throw cause;
     throw new HttpProblem(502, `${message}; ${effect}`, { cause });
   }
 }

@@ -5,6 +5,7 @@ import { checkReplaceable } from "../../../disk/usable.ts";
 import { systemErrorText } from "../../../system/system_error.ts";
 import { writeAdvice } from "./access_advice.ts";
 import type { Plugin } from "../plugin.ts";
+import { cannotWriteText } from "../findings.ts";
 
 /** Returns a warning if neither the agent nor root would write the file. */
 export async function writeWarning(
@@ -20,7 +21,7 @@ export async function writeWarning(
   } catch (error) {
     // The directory may be created later.
     if (error instanceof Deno.errors.NotFound) return undefined;
-    const text = `The plug-in ${name} cannot write ${plugin.file}: ` +
+    const text = `${cannotWriteText(name)}${plugin.file}: ` +
       systemErrorText(error);
     if (!isOnlyWritable(error)) return text;
     const advice = await writeAdvice(plugin, error);

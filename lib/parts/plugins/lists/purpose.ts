@@ -39,6 +39,7 @@ import {
 } from "../../../views/traffic_text.ts";
 import type { MemberStore } from "./member_store.ts";
 import { poolCounts, poolOf, poolWarnings } from "./pool.ts";
+import { listWarning } from "../findings.ts";
 
 export type Purpose =
   | "balancer"
@@ -130,7 +131,7 @@ function trafficListing(
       ).length,
     held,
     warnings: [
-      ...(isRetaining ? [`The list ${text}. ${FORCE_LEAVE_ADVICE}`] : []),
+      ...(isRetaining ? [`${listWarning(text)}. ${FORCE_LEAVE_ADVICE}`] : []),
       ...published.members.flatMap(({ name, flapping }) =>
         flapping === undefined ? [] : [`${namesText([name])} ${flapping}`]
       ),

@@ -17,6 +17,7 @@ import { readForeignFile } from "../../../disk/read_user_file.ts";
 import { utf8Bytes } from "../../../kit/bytes.ts";
 import { setPeerTimeout } from "../../../system/clock.ts";
 import { closeQuietly, writeAll } from "../../../system/io.ts";
+import { lineEditText } from "../../../kit/wording.ts";
 
 /** The file that lists the allowed commands, one per line. */
 export const ROOT_COMMANDS = "/etc/serf/root-commands";
@@ -92,7 +93,7 @@ export async function isListed(line: string): Promise<boolean | undefined> {
 
 /** The advice to put a line into the root command allowlist. */
 export function listingStep(line: string): string {
-  return `add to ${ROOT_COMMANDS}: ${line}`;
+  return lineEditText("add to", ROOT_COMMANDS, line);
 }
 
 export interface RootResult {

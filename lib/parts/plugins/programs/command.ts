@@ -24,6 +24,7 @@ import {
   runAsRoot,
 } from "./as_root.ts";
 import { PluginError } from "../plugin.ts";
+import { exitStatusText, patternOf } from "../../../kit/wording.ts";
 
 /** How much of the end of the output is kept by default, bytes. */
 const OUTPUT_BYTES_MAX = 4_096;
@@ -80,14 +81,16 @@ export async function runCommand(
   const { code, output } = await tryCommand(command, options);
   if (code === 0) return output;
   throw new PluginError(
-    `${command[0]}: exit status ${code}` + (output && `: ${output}`),
+    `${command[0]}: ${exitStatusText(code)}` + (output && `: ${output}`),
     { mayQuote: output !== "" },
   );
 }
 
 /** Whether a stored error of `runCommand` is that of a program that has printed nothing. */
 export function isBareExit(message: string): boolean {
-  return /^[^\s:]+: exit status \d+$/.test(message);
+  return new RegExp(`^[^\\s:]+: ${patternOf(exitStatusText, "\\d+")}$`).test(
+    message,
+  );
 }
 
 /**
