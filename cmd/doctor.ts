@@ -12,12 +12,25 @@ const EXAMINATION_MS_MAX = 5_000;
 /** The exit code for the worst level among the checks. */
 const EXIT_CODES: Readonly<Record<Level, number>> = { ok: 0, warn: 1, fail: 2 };
 
-/** The kinds of problems, worst first. A check that passes and has advice is a note. */
-const KINDS = [
-  { level: "fail", mark: "FAIL", noun: "failure" },
-  { level: "warn", mark: "WARN", noun: "warning" },
-  { level: "ok", mark: "NOTE", noun: "note" },
-] as const;
+/**
+ * The kinds of problems, worst first. A check that passes and has advice is a note. The checks in
+ * `first` lead their kind: they concern this agent's own state, and often cause the other findings.
+ */
+const KINDS: readonly {
+  readonly level: Level;
+  readonly mark: string;
+  readonly noun: string;
+  readonly first: readonly string[];
+}[] = [
+  {
+    level: "fail",
+    mark: "FAIL",
+    noun: "failure",
+    first: ["keys", "label", "unique", "reachable", "files", "services"],
+  },
+  { level: "warn", mark: "WARN", noun: "warning", first: ["services"] },
+  { level: "ok", mark: "NOTE", noun: "note", first: [] },
+];
 
 /** The length of the longest name of a check. */
 const NAME_WIDTH = 11;
@@ -61,7 +74,8 @@ export const command: Command = agentCommand({
 });
 
 /**
- * Renders the counts, and then failures, warnings and notes.
+ * Renders failures, warnings, the counts, and notes. So the first line, which monitors mail, names
+ * the worst problem if there is one.
  *
  * @param columns the width at which sentences are wrapped
  */
@@ -69,20 +83,31 @@ export function doctorText(
   { checks }: DoctorReport,
   columns = Infinity,
 ): string {
-  const groups = KINDS.map((kind) => ({
-    ...kind,
-    found: checks.filter(({ level, advice }) =>
-      level === kind.level && (level !== "ok" || advice !== "")
-    ),
-  })).filter(({ found }) => found.length > 0);
+  const problems = checks.filter(({ level, advice }) =>
+    level !== "ok" || advice !== ""
+  );
+  // After a failure, the newest error of the log usually repeats it.
+  const hasFailure = problems.some(({ level }) => level === "fail");
+  const shown = problems.filter(({ name }) => !hasFailure || name !== "log");
+  const groups = KINDS.map((kind) => {
+    const rankOf = ({ name }: Check): number =>
+      kind.first.includes(name) ? kind.first.indexOf(name) : kind.first.length;
+    const found = shown.filter(({ level }) => level === kind.level)
+      .sort((a, b) => rankOf(a) - rankOf(b));
+    return { ...kind, found };
+  }).filter(({ found }) => found.length > 0);
   const counts = groups.map(({ found, noun }) => counted(found.length, noun));
-  const passed = checks.length - groups.flatMap(({ found }) => found).length;
+  const passed = checks.length - problems.length;
   const passedText = `${counted(passed, "check")} passed`;
-  const lines = [
-    counts.length === 0 ? passedText : `${counts.join(", ")}; ${passedText}`,
-    ...groups.flatMap(({ found, mark }) =>
+  const linesOf = (wanted: Level): string[] =>
+    groups.filter(({ level }) => level === wanted).flatMap(({ found, mark }) =>
       found.flatMap((check) => problemLines(mark, check, columns))
-    ),
+    );
+  const lines = [
+    ...linesOf("fail"),
+    ...linesOf("warn"),
+    counts.length === 0 ? passedText : `${counts.join(", ")}; ${passedText}`,
+    ...linesOf("ok"),
   ];
   return `${lines.join("\n")}\n`;
 }

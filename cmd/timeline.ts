@@ -16,7 +16,12 @@ import { agentCommand, type Command } from "./cli/command.ts";
 import { plainError } from "./cli/plain_error.ts";
 import { pagesOf, RETENTION_HELP, retentionText, shownTime } from "./events.ts";
 import { booleanFlag, textFlag } from "./cli/flags.ts";
-import { auditText, KEY_HABITS, patternOf } from "../lib/kit/wording.ts";
+import {
+  auditText,
+  KEY_HABITS,
+  patternOf,
+  VIEW_OF,
+} from "../lib/kit/wording.ts";
 
 /** Parses a line of the audit log; see `docs/reference/access.md`. */
 const CHANGE = new RegExp(
@@ -30,11 +35,18 @@ const INTERNAL_CHANGE = new RegExp(
       auditText,
       ".*",
       ".*",
-      `"(${KEY_HABITS}|query serf-(?:checks|config|drain-note|rollout))"`,
+      `"(${KEY_HABITS}|query serf-(?:addresses|checks|config|drain-note|rollout))"`,
       "ok",
     )
   }$`,
 );
+
+/** The audit log's names for requests that no operator types that way. */
+const REQUEST_WORDS: ReadonlyMap<string, string> = new Map([
+  ["keys list", "request for the list of keys"],
+  ["query serf-drain", "request to begin or end a drain"],
+  ["query serf-encrypt", "request about encryption"],
+]);
 
 export const command: Command = agentCommand({
   help: `timeline [options]
@@ -138,6 +150,8 @@ function whatHappened(type: string, record: TimelineRecord): string {
       return "this agent started";
     case "change":
       return changeLine(String(record["text"]));
+    case "view":
+      return String(record["text"]).replace(VIEW_OF, "the list of ");
     default:
       return `${type}: ${record["text"] ?? ""}`;
   }
@@ -187,7 +201,7 @@ function changeLine(text: string): string {
   const [, token, from, change, result] = CHANGE.exec(text) ?? [];
   if (change === undefined) return `change: ${text}`;
   const by = token === "-" ? from : `${from} with token ${token}`;
-  return `${change}, by ${by}${
+  return `${REQUEST_WORDS.get(change) ?? change}, by ${by}${
     result === "ok" ? "" : `: ${errorText(result ?? "")}`
   }`;
 }

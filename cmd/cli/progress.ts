@@ -7,7 +7,7 @@
 
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
 import { oneLine } from "../../lib/kit/visible.ts";
-import { monotonicMs, pause } from "../../lib/system/clock.ts";
+import { monotonicMs, pause, wallMs } from "../../lib/system/clock.ts";
 import type { RpcMember } from "../../lib/rpc/protocol.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -33,6 +33,8 @@ export interface Wait {
    * appears.
    */
   readonly limitMs: number | (() => Promise<number>);
+  /** When the present step ends at the latest, on the wall clock, if that replaces `limitMs`. */
+  readonly untilMs?: (() => number | undefined) | undefined;
   /** Says why the work cannot end yet. Each reason gets a line, because the label may be cut. */
   readonly reason?: () => string | undefined;
 }
@@ -42,7 +44,7 @@ export interface Wait {
  */
 export async function countDown<Result>(
   terminal: Terminal,
-  { what, limitMs, reason }: Wait,
+  { what, limitMs, untilMs, reason }: Wait,
   work: () => Promise<Result>,
 ): Promise<Result> {
   if (!terminal.isTerminal) return await work();
@@ -65,7 +67,13 @@ export async function countDown<Result>(
         terminal.err(`Waiting, because ${oneLine(why)}\n`);
       }
       const text = typeof what === "string" ? what : what();
-      terminal.showTimeLeft(text, startMs + knownMs - monotonicMs());
+      const endMs = untilMs?.();
+      terminal.showTimeLeft(
+        text,
+        endMs === undefined
+          ? startMs + knownMs - monotonicMs()
+          : endMs - wallMs(),
+      );
       await pause(STEP_MS, over.signal);
     }
   };

@@ -134,7 +134,9 @@ Deno.test("expired, foreign, revoked, wrong and empty tokens open nothing", () =
     client.book.replace(entries.slice(0, 2));
     assert.deepEqual(
       client.auth(token),
-      ["Invalid authentication token"],
+      [`Invalid authentication token${
+        token === "token of old" ? ": it has expired" : ""
+      }`],
       token,
     );
     for (const [command] of GUARDED) {

@@ -25,7 +25,7 @@ Deno.test("serf doctor finds what is wrong, and says of failed members what serf
   assert.equal(alone.code, 2);
   assert.match(
     alone.stdout,
-    /^1 failure, .*; \d+ checks passed\nFAIL {2}members {6}This agent is alone\n {19}Look/,
+    /^FAIL {2}members {6}This agent is alone\n {19}Look/,
   );
 
   await b.agent.join([a.gossipAddress], false);
@@ -61,7 +61,7 @@ Deno.test("serf doctor finds what is wrong, and says of failed members what serf
   const { code, stdout } = await doctor(a);
   assert.equal(code, 2);
   const first = `FAIL  members      ${verdict}\n${" ".repeat(19)}${advice}\n`;
-  assert.ok(stdout.replace(/^.*\n/, "").startsWith(first), stdout);
+  assert.ok(stdout.startsWith(first), stdout);
   assert.doesNotMatch(stdout, /its network/);
   await a.agent.shutdown();
   assert.equal((await doctor(a)).code, 2, "it does not answer");

@@ -244,6 +244,8 @@ Deno.test("help shows the action that follows a command", async () => {
 
 Deno.test("a refused push learns that files of any size need bodies_dir", () => {
   const terminal = Object.assign(new FakeTerminal(), { isTerminal: true });
-  explainRefusal(pushedFiles.refusal("eventPart"), terminal);
-  assert.match(terminal.stderr, /^Files of any size need .* bodies_dir/);
+  const refusal = pushedFiles.refusal("eventPart");
+  assert.match(refusal, /accept files, .* bodies_dir$/);
+  explainRefusal(refusal, terminal);
+  assert.match(terminal.stderr, /^Set it on each member that sends/);
 });

@@ -38,7 +38,7 @@ Deno.test("serf timeline tells changes in words", () => {
   );
   assert.equal(
     told('token=ci from=10.0.0.7:41230 change="keys list" result=refused'),
-    "2026-12-20 12:13:18Z  keys list, by 10.0.0.7:41230 with token ci: refused",
+    "2026-12-20 12:13:18Z  request for the list of keys, by 10.0.0.7:41230 with token ci: refused",
   );
   assert.equal(
     told('token=- from=[::1]:1 change="force-leave n9" result="no member n9"'),
@@ -222,7 +222,7 @@ Deno.test("serf timeline shows a command's own requests only with -internal, or 
   ];
   assert.deepEqual(timelineOf(records), [
     "query serf-checks, by [::1]:1: refused",
-    "query serf-drain, by [::1]:1",
+    "request to begin or end a drain, by [::1]:1",
   ]);
   assert.equal(timelineOf(records, true).length, 4);
 });

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { whyText } from "../../cmd/why.ts";
 
-Deno.test("whyText() shows the newest 30 lines of the timeline, and counts the earlier ones", () => {
-  const timeline = Array.from({ length: 32 }, (_, index) => ({
-    ago_ms: (32 - index) * 1_000,
-    last_ago_ms: (32 - index) * 1_000,
+Deno.test("whyText() shows the newest 10 lines of the timeline, and counts the earlier ones", () => {
+  const timeline = Array.from({ length: 12 }, (_, index) => ({
+    ago_ms: (12 - index) * 1_000,
+    last_ago_ms: (12 - index) * 1_000,
     fact: "refused",
     witnesses: ["a"],
     count: 1,

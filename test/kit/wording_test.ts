@@ -18,7 +18,6 @@ Deno.test("the words that cross the wire are those of 0.2.15", () => {
   const pairs: readonly (readonly [string, string])[] = [
     [words.NO_KEYRING, "Keyring is empty (encryption not enabled)"],
     [words.SENDS_PLAINTEXT, "Keys are told only when all members encrypt"],
-    [words.NO_LARGE_PAYLOADS, "This agent does not accept large payloads"],
     [words.EVENT_TOO_LARGE, "user event exceeds configured limit"],
     [words.QUERY_TOO_LARGE, "query exceeds limit"],
     [

@@ -108,7 +108,7 @@ Deno.test("serf why says that a failed deploy has left a member drained", () => 
     `drained: x gets no traffic: a failed deploy has left it drained (${drainReason}); ` +
       'its check web has failed since 08:46 UTC, with "HTTP 500"',
   );
-  assert.match(whyOf(drained).advice, /Deploy a release that works/);
+  assert.match(whyOf(drained).advice, /^Deploy a release that works/);
 });
 
 Deno.test("serf why tells drains, flapping and warnings apart", () => {

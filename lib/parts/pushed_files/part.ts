@@ -11,7 +11,7 @@ import {
 } from "../../rpc/requests.ts";
 import type { Part } from "../part.ts";
 import { SETTINGS } from "./settings.ts";
-import { NO_LARGE_PAYLOADS } from "../../kit/wording.ts";
+import { NO_FILES } from "../../kit/wording.ts";
 
 export const pushedFiles = {
   stage: "files",
@@ -22,7 +22,7 @@ export const pushedFiles = {
   requests: { eventPart, keepConfig, configVersions, configContent },
   refusal: (request: string): string =>
     request === "eventPart"
-      ? `${NO_LARGE_PAYLOADS}; see bodies_dir`
+      ? `${NO_FILES}, because it lacks the setting bodies_dir`
       : "This agent does not accept configs; set bodies_dir on each member, and restart them",
   load: () => import("./open.ts"),
 } as const satisfies Part;

@@ -43,6 +43,8 @@ export interface PushedStatus {
   readonly problem?: string;
   /** What happens next after a refusal. */
   readonly next?: string;
+  /** Set if the plug-in may not write its file. */
+  readonly lacksAccess?: boolean;
   /** Set if the plug-ins' files have their last good content despite the problem. */
   readonly isRestored?: boolean;
   /** Whether the version is staged, and not yet pushed to all members. */
@@ -93,6 +95,7 @@ export function decodePushedStatus(
     ...(isPushTime(at) && { pushedMs: at }),
     ...(typeof problem === "string" && { problem }),
     ...(typeof next === "string" && { next }),
+    ...(fields.lacksAccess === true && { lacksAccess: true }),
     ...(restored === true && { isRestored: true }),
     ...(typeof trial === "boolean" && { isTrial: trial }),
     ...(typeof plugin === "boolean" && { hasPlugin: plugin }),

@@ -304,15 +304,7 @@ const HYPOTHESES: Readonly<Partial<Record<Cause, Hypothesis>>> = {
 
   // --- It answers, but gets no traffic --------------------------------------------
 
-  // It comes first, because the balancer may not do what the other causes say.
-  notInStep: {
-    beats: BACKGROUND,
-    holds({ answers, balancers }) {
-      const behind = balancers.filter(({ level }) => level === "warn");
-      if (!answers || behind.length === 0) return undefined;
-      return { isCertain: true, blamed: [], detail: findingsText(behind) };
-    },
-  },
+  // The member's own state comes first, and then what the load balancers make of it.
   leaving: {
     beats: ["slow", ...BACKGROUND],
     holds: ({ answers, isLeaving }) =>
@@ -321,7 +313,6 @@ const HYPOTHESES: Readonly<Partial<Record<Cause, Hypothesis>>> = {
   drained: trafficHypothesis("drained"),
   held: trafficHypothesis("held"),
   checkFails: trafficHypothesis("checkFails"),
-  checkWarns: trafficHypothesis("checkWarns"),
   flaps: trafficHypothesis("flaps"),
   balancerDown: {
     // `held` and `checkWarns` would claim that the member gets traffic. The
@@ -346,6 +337,15 @@ const HYPOTHESES: Readonly<Partial<Record<Cause, Hypothesis>>> = {
   },
   noPort: obstacleHypothesis("port"),
   unreachable: obstacleHypothesis("unreachable"),
+  notInStep: {
+    beats: BACKGROUND,
+    holds({ answers, balancers }) {
+      const behind = balancers.filter(({ level }) => level === "warn");
+      if (!answers || behind.length === 0) return undefined;
+      return { isCertain: true, blamed: [], detail: findingsText(behind) };
+    },
+  },
+  checkWarns: trafficHypothesis("checkWarns"),
   unselected: {
     beats: BACKGROUND,
     holds({ answers, traffic, subject, originator }) {
@@ -498,9 +498,12 @@ function trafficHypothesis(cause: WorkCause): Hypothesis {
   return {
     beats: ["slow", ...BACKGROUND],
     holds(e) {
-      const usual = e.answers ? explainTraffic(e) : undefined;
+      const isUnconfirmed = e.balancers.some(({ level }) => level === "warn");
+      const usual = e.answers ? explainTraffic(e, isUnconfirmed) : undefined;
       const verdict = isInPool(e.balancers) ? verdictInPool(usual, e) : usual;
-      return verdict?.cause === cause ? verdict : undefined;
+      return verdict?.cause === cause
+        ? { ...verdict, isUnconfirmed }
+        : undefined;
     },
   };
 }

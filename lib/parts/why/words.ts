@@ -6,8 +6,11 @@
 
 import type { FactName } from "../../facts/kinds.ts";
 import type { WorkCause } from "../../views/traffic_text.ts";
+import { noTrafficText } from "../../views/traffic_text.ts";
 
 export interface Verdict {
+  /** Whether a plug-in that lists the member is not in step. */
+  readonly isUnconfirmed?: boolean;
   readonly cause: Cause;
   /**
    * Whether the facts allow no other cause. If false, the cause is only the
@@ -292,7 +295,8 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
       "Unless its agent is stopping, it has missed a `serf force-leave` about itself. It then counts as alive again in about a minute.",
   },
   drained: {
-    says: (who, { detail }) => `${who} gets no traffic: ${detail}`,
+    says: (who, { detail, isUnconfirmed }) =>
+      `${who} ${noTrafficText(isUnconfirmed)}: ${detail}`,
     advice:
       "If no rollout is under way, `serf drain -undo NODE` ends that; without `allow_drain`, run it on that member. `serf timeline` there says who asked for it.",
   },

@@ -26,10 +26,10 @@ Deno.test("a command that cannot reach an agent tells people how to fix it", asy
       `127.0.0.1:${otherServer.addr.port}`,
       /^Something answers here, but not the RPC port/,
     ],
-    [here, /^The token is the agent's rpc_auth; give it with -rpc-auth/],
+    [here, /^Give a token with -rpc-auth.*serf token create/s],
     [
       here,
-      /^The token is the agent's rpc_auth.*serf token/s,
+      /^It is neither the agent's rpc_auth .*serf reload/s,
       "-rpc-auth=wrong",
     ],
   ];

@@ -1,7 +1,7 @@
 /** People see how long a command still takes; programs never do. */
 
 import assert from "node:assert/strict";
-import { queryLimitMs } from "../../../cmd/cli/progress.ts";
+import { countDown, queryLimitMs } from "../../../cmd/cli/progress.ts";
 import { timeLeftText } from "../../../cmd/cli/terminal.ts";
 import { NO_KEY_REPORT } from "../../../lib/serf/query/key_manager.ts";
 import { FakeRpcPort, serf } from "../../tools/command.ts";
@@ -91,6 +91,17 @@ Deno.test("a command counts down while an agent does not answer at all", async (
   conn.close();
   assert.equal((await ended).code, 1);
   assert.equal(terminal.isWaitShown, false);
+});
+
+Deno.test("a step that lasts until tomorrow replaces the usual limit", async () => {
+  const terminal = Object.assign(new FakeTerminal(), { isTerminal: true });
+  const untilMs = (): number => Date.now() + 86_400_000;
+  await countDown(
+    terminal,
+    { what: "Changing the key", limitMs: 33_000, untilMs },
+    () => until("the countdown", () => terminal.isWaitShown),
+  );
+  assert.equal(terminal.waits[0], "Changing the key, about 24 h left");
 });
 
 Deno.test("timeLeftText() rounds to what people need", () => {

@@ -155,7 +155,7 @@ Deno.test("an agent without bodies_dir says so", async () => {
   assert.deepEqual(await run(agent, configCommand, ["push"], ...push), {
     code: 1,
     stdout:
-      "Error pushing config: This agent does not accept large payloads; see bodies_dir\n",
+      "Error pushing config: This agent does not accept files, because it lacks the setting bodies_dir\n",
   });
   assert.deepEqual(await run(agent, configCommand, ["status"]), {
     code: 1,

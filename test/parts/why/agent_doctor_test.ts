@@ -340,6 +340,15 @@ Deno.test("each problem fails its own check only, with an advice", () => {
   }
 });
 
+Deno.test("suspicionsOf() forgets the wrong key of a sender that has joined since", () => {
+  const ring = new FactRing(64);
+  ring.add(FactKind.joined, 0, "c");
+  ring.add(FactKind.keyDiffers, 1, "", "b");
+  ring.add(FactKind.keyDiffers, 1, "", "c");
+  ring.add(FactKind.joined, 2, "b");
+  assert.deepEqual(suspicionsOf(ring, "a", 3, String, String).otherKeys, ["c"]);
+});
+
 Deno.test("suspicionsOf() sees no conflict with our previous process", () => {
   const ring = new FactRing(64);
   ring.add(FactKind.claimed, 0, "a", "10.0.0.8:1");

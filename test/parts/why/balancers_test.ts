@@ -195,12 +195,13 @@ Deno.test("the verdict says that this agent has lately taken the member out", ()
   assert.deepEqual(blamed, []);
 });
 
-Deno.test("a drain that the balancer has not got is not the first thing said", () => {
-  const { cause, also } = reportWith({
+Deno.test("a drain comes first, without a promise that the balancer has got it", () => {
+  const { cause, also, verdict } = reportWith({
     traffic: { getsTraffic: false, obstacle: "drain", lists: [] },
     balancers: [{ ...DOWN, level: "warn", text: "the list is not in step" }],
   });
-  assert.deepEqual([cause, also?.[0]?.cause], ["notInStep", "drained"]);
+  assert.deepEqual([cause, also?.[0]?.cause], ["drained", "notInStep"]);
+  assert.equal(verdict, "x should get no traffic: it is drained");
 });
 
 Deno.test("a finding that stands alone begins a sentence", () => {
