@@ -1,11 +1,17 @@
 import assert from "node:assert/strict";
 import { DemoSandbox } from "../../../../demo/sandbox.ts";
+import { checkOptions } from "../../../../lib/parts/plugins/entry.ts";
+import type {
+  OwnFilePlugin,
+  PluginKind,
+} from "../../../../lib/parts/plugins/plugin.ts";
 import {
+  KIND,
   recordsOf,
   renderZone,
   type ZonePluginOptions,
 } from "../../../../lib/parts/plugins/kinds/zone.ts";
-import { PluginBench } from "../../../tools/plugins/harness.ts";
+import { PluginBench, rawEntry } from "../../../tools/plugins/harness.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
 
 const ZONE: ZonePluginOptions = {
@@ -39,6 +45,26 @@ Deno.test("renderZone() changes the serial together with the records", () => {
   // RFC 1982: after the largest number comes 0.
   const last = serialAt(0xffff_ffff, "", "a");
   assert.equal(serialAt(0xffff_fff0, last.text, "b").serial, 0);
+});
+
+Deno.test("a running zone plug-in renews the serial that it finds, once", () => {
+  const entry = rawEntry({
+    zone: ZONE.zone,
+    shared_name: "web",
+    name_servers: ZONE.name_servers,
+  });
+  const render = (isRunning?: true) => {
+    const tools = { log() {}, wake() {}, ...isRunning && { isRunning } };
+    const kind = KIND as PluginKind;
+    const plugin = kind.open(checkOptions(kind, entry), tools) as OwnFilePlugin;
+    return (text: string) => plugin.render([viewMember("a")], text);
+  };
+  const restored = serialAt(1_000, "", "a").text;
+  assert.equal(render()(restored), restored, "a preview");
+  const running = render(true);
+  const renewed = running(restored);
+  assert.notEqual(renewed, restored);
+  assert.equal(running(renewed), renewed);
 });
 
 Deno.test("zone does not write over records of somebody else", async () => {

@@ -8,6 +8,7 @@
  *
  * Only a difference that HAProxy shows causes a replacement, because we could not tell the two
  * servers apart after a restart otherwise. Other arguments wait for a reload (`reload_reminder.ts`).
+ * So does a server that another one tracks (`awaited_reload.ts`).
  */
 
 import { obstacleToAdding } from "./arguments.ts";
@@ -47,6 +48,7 @@ export function withFreeNames(
       ? !needsReplacement(server, observed, balancing)
       : !runningIds.has(server.id ?? 0);
   return servers.map((server) => {
+    if (server.isTracked) return server;
     // A second server could not be added.
     if (obstacleToAdding(server.allArgs, hasExternalCheck)) return server;
     let firstFree: HaproxyServer | undefined;

@@ -58,10 +58,10 @@ export function findReferences(
 }
 
 /**
- * Maps servers of a backend to the backends in which a server tracks them, and closes its
- * connections when they go into maintenance.
+ * Finds the servers of a backend that another server tracks. It maps each to the backends in which
+ * such a server closes its connections when the tracked one goes into maintenance.
  */
-export function findCuttingTrackers(
+export function findTrackers(
   backend: string,
   sections: readonly Section[],
 ): Map<string, string[]> {
@@ -74,11 +74,11 @@ export function findCuttingTrackers(
       if (keyword === "default-server") defaults.push(...words);
       if (keyword !== "server" && keyword !== "server-template") continue;
       const args = [...defaults, ...words];
-      if (!args.includes("shutdown-sessions")) continue;
       const target = valueOf(args, "track") ?? "";
       const [name, owner = proxy] = target.split("/").reverse();
       if (!name || owner !== backend) continue;
-      trackers.set(name, [...trackers.get(name) ?? [], proxy]);
+      const cutting = args.includes("shutdown-sessions") ? [proxy] : [];
+      trackers.set(name, [...trackers.get(name) ?? [], ...cutting]);
     }
   }
   return trackers;

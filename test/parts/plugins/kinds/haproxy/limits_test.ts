@@ -136,12 +136,15 @@ testWithHaproxy(
       plugin.set([a({ drain: "yes", weight })]);
       await plugin.inStep();
       plugin.set([a({ weight })]);
-      await plugin.inStep();
+      await plugin.verdict("a", false);
       assert.equal(await haproxy.get(), "a");
     }
-    assert.deepEqual(plugin.status.warnings, [
-      "a gets the weight 3 only at HAProxy's next reload, because the balancing method is static",
-    ]);
+    assert.equal(
+      await plugin.failure(),
+      "In HAProxy, a has the weight 1, not 3, and the balancing method is static",
+    );
+    await haproxy.reload();
+    await plugin.inStep();
   },
   ["balance source"],
 );
