@@ -130,7 +130,7 @@ const SITES: Readonly<Record<string, Site>> = {
   },
   "another port": {
     lines: [1, 2, 3].map((n) => `server s${n} 127.0.0.${n}:{admin} check`),
-    stop: /"server s1" has the port/,
+    stop: /"server s3" has the port \d+, but the member/,
   },
   "another port of one member": {
     lines: ["1: check", "2: check", "server s3 127.0.0.3:{admin} check"],
@@ -139,7 +139,7 @@ const SITES: Readonly<Record<string, Site>> = {
   "an argument that differs": {
     service: "tls",
     lines: [1, 2, 3].map((n) => `${n}: check ssl verify none sni str(s${n})`),
-    stop: /cannot get each line's "sni"/,
+    stop: /has "sni", but the member does not/,
     suitsAll: "sni str(web)",
   },
   "a line that a rule names": {
@@ -162,7 +162,7 @@ const SITES: Readonly<Record<string, Site>> = {
   },
   "a later default-server for an error page": {
     lines: [...each("check"), "default-server backup", "4:"],
-    stop: /"server s1" lacks "backup"/,
+    stop: /"server s3" lacks "backup"/,
     edit: MOVE_DEFAULTS,
     kept: ["s4"],
     others: ["s4"],
@@ -173,7 +173,7 @@ const SITES: Readonly<Record<string, Site>> = {
       "default-server ssl verify none",
       "server s4 127.0.0.4:{tls} check",
     ],
-    stop: /"server s1" lacks "ssl"/,
+    stop: /"server s3" lacks "ssl"/,
     edit: MOVE_DEFAULTS,
     kept: ["s4"],
     others: ["s4"],
@@ -182,7 +182,7 @@ const SITES: Readonly<Record<string, Site>> = {
   "templates with TLS": {
     service: "tls",
     lines: templates("tls", "check ssl verify none"),
-    stop: /"server-template t1" has "ssl"/,
+    stop: /"server-template t1".* has "ssl"/,
   },
   "templates with weights": {
     lines: templates("http", "check").with(
@@ -217,6 +217,12 @@ const SITES: Readonly<Record<string, Site>> = {
     ),
     isRehearsed: true,
     edit: USE_OWN_ADDRESSES,
+  },
+  "server_args without the protocol": {
+    service: "proxy",
+    lines: each("check send-proxy"),
+    flags: ["-set=server_args=check inter 1s"],
+    stop: /has "send-proxy", but the member does not/,
   },
   "server_args without check": {
     service: "proxy",
@@ -285,7 +291,7 @@ class Operator {
     const { cluster, haproxy, site: { kept = [], others } } = this;
     const isKept = (text: string): boolean =>
       kept.some((name) =>
-        text.includes(`Keep the line "server ${name}" unless`)
+        RegExp(`Keep the lines? .*"server ${name}".* unless this`).test(text)
       );
     return cluster.eventually("the status has no advice", async () => {
       const status = await this.#status();
@@ -413,7 +419,7 @@ const COMMAND = /On (web\d), run: serf (.*)/g;
 const SETTING = /Put (\w+)=(\w+) into "tags" in the settings of (web\d)/g;
 const UNMATCHED_BACKUP =
   /s(\d) \(backup\).*\n.* tag backup=yes .* settings .* reload its agent/g;
-const DELETION = /Delete the line "(server \S+)"/g;
+const DELETION = /(?<=Delete the lines? (?:"[^"]+", )*)"(server \S+)"/g;
 const TEMPLATE_DELETION = /"(server-template \S+)".*\n *Delete a template/g;
 
 /** The words of the flag that the advice says to install with, as a shell would pass them. */
@@ -421,7 +427,7 @@ function flagIn(advice: string, suitsAll = ""): string[] {
   const [, value] = /Add what suits all .* -set '(.*)'/.exec(advice) ?? [];
   if (value !== undefined) return ["-set", `${value} ${suitsAll}`];
   const [, flag = ""] =
-    /(?:add:|install it with) (-set (?:'.*?'|[^\s,]+))/.exec(advice) ?? [];
+    /install it with (-set (?:'.*?'|[^\s,]+))/.exec(advice) ?? [];
   return [...shellWords(flag).words];
 }
 

@@ -76,12 +76,18 @@ Deno.test({
     // The running HAProxy has the members, but a reload without the lines would have no server.
     await prints("serf plugin status", /the file cannot be updated/);
     const status = await lb.call("serf plugin status");
-    assert.match(status, /Keep the line "server s1" until the plug-in is in/);
+    assert.match(
+      status,
+      /Keep the lines "server s1", .* until the plug-in is in/,
+    );
     assert.doesNotMatch(status, /Delete the line/);
 
     const [allowed] = /server-args .*/.exec(said) ?? [];
     await lb.call(`echo '${allowed}' >> /etc/serf/root-commands`);
-    await prints("serf plugin status", /(Delete the line.*){2}/s);
+    await prints(
+      "serf plugin status",
+      /Delete the lines "server s1", "server s2"/,
+    );
     await lb.call(
       `sed -i '/server s[12] /d' ${CONFIG} && systemctl reload haproxy`,
     );

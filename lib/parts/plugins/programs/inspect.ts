@@ -58,7 +58,8 @@ export async function unitProperty(
   return end?.code === 0 ? end.output : "";
 }
 
-async function filesAt(location: string): Promise<string[]> {
+/** The files in a directory, or the file itself; none if that fails. */
+export async function filesAt(location: string): Promise<string[]> {
   try {
     if (!(await Deno.stat(location)).isDirectory) return [location];
     const entries = await Array.fromAsync(Deno.readDir(location));

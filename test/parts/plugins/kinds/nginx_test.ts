@@ -182,7 +182,7 @@ test("it has to include the file, and to list no member itself", async (nginx) =
   await plugin.inStep();
   assert.match(
     plugin.status.warnings?.join() ?? "",
-    /^The upstream lists 127\.0\.0\.1:\d+ a second time\. Delete the line/,
+    /^\S+:\d+ lists \w+ a second time\. Delete the line/,
   );
 });
 

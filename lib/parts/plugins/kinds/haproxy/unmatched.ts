@@ -4,71 +4,61 @@
  * stop these servers.
  *
  * An unmatched line may be another machine, or a member by another address, such as `localhost`.
- * Only the user knows, so such a line never stops an installation.
+ * Only the user knows, so such a line stops no installation. There is one exception: while no member is
+ * known, as in the build of an image, a protocol that all active lines have counts as that of the members.
  */
 
 import { formatEndpoint, parseIp } from "../../../../kit/address.ts";
-import { oneLine } from "../../../../kit/visible.ts";
-import { type Gap, tagGaps } from "../../lists/hand_written.ts";
+import { oneLine, shortList } from "../../../../kit/visible.ts";
+import { gapFindings, tagGaps } from "../../lists/hand_written.ts";
 import type { InspectionFinding } from "../../plugin.ts";
-import {
-  type ArgumentChange,
-  reinstallAdvice,
-  retryAdvice,
-} from "./args_advice.ts";
 import { isOfTemplate, type ListedServer } from "./config.ts";
 import { wordsOf } from "./grammar.ts";
 import {
-  argumentGaps,
-  cookieGaps,
-  defaultGaps,
+  type Comparison,
+  differsInProtocol,
   type ExistingSite,
+  gapsOf,
   type HaproxyLine,
   linesOf,
   MOVES_KEYS,
-  portGaps,
-  referenceGaps,
   templateName,
 } from "./hand_written.ts";
 import {
   argumentsIn,
-  changesTraffic,
   isNeeded,
   keywordList,
   keywordsOf,
 } from "./line_arguments.ts";
 import type { RunningServer } from "./process.ts";
 
-/**
- * @param lines all lines `server`
- * @param serverArgs the value that the installation will have
- */
 export function unmatchedFindings(
   site: ExistingSite,
-  lines: readonly HaproxyLine[],
-  serverArgs: string,
+  { lines, templates, movedNames }: {
+    /** All lines `server`. */
+    readonly lines: readonly HaproxyLine[];
+    /** The `templateLines` of each template. */
+    readonly templates: readonly (readonly HaproxyLine[])[];
+    /** The lines that list members at another port, which have a finding already. */
+    readonly movedNames: ReadonlySet<string>;
+  },
+  comparison: Comparison,
 ): InspectionFinding[] {
-  const { backend, servers, given } = site;
-  const templates = backend.templates.map((each) => templateLines(each, site));
+  const { servers, given } = site;
   const all = [...lines, ...templates.flat()];
-  const matched = all.filter(({ server }) => server);
-  const ofMembers = templates.filter(hasMember);
   const others = [
     ...lines.filter(({ server }) => !server),
     ...templates.flatMap((each) => hasMember(each) ? [] : each.slice(0, 1)),
-  ];
-  // A line without a fixed port may list another service of its member.
-  const portless = lines.filter((each) => each.server && !each.hasFixedPort);
-  const listed = new Set(matched.map(({ server }) => server));
+  ].filter(({ name }) => !movedNames.has(name));
+  const listed = new Set(all.flatMap(({ server }) => server ?? []));
   const mayHideMembers = servers.length === 0 || listed.size < servers.length;
-  const uncopied = mayHideMembers ? [...portless, ...others] : portless;
   return [
-    ...otherFindings(others, { mayHideMembers, usesHash: backend.usesHash }),
-    ...(given.has("server_args")
+    ...otherFindings(others, site, mayHideMembers),
+    ...(given.has("server_args") || !mayHideMembers
       ? []
-      : uncopiedFindings(uncopied, matched, serverArgs)),
-    ...ofMembers.flatMap((each) =>
-      templateFindings(each, { site, all, serverArgs })
+      : uncopiedFindings(others, site, comparison)),
+    ...templates.filter(hasMember).flatMap((each) =>
+      templateFindings(each, all, comparison, given.has("server_args"))
     ),
   ];
 }
@@ -82,7 +72,7 @@ function hasMember(lines: readonly HaproxyLine[]): boolean {
  * address. They all have the template's name, but the weight and state of the running server: SRV
  * records and commands on the socket override the file.
  */
-function templateLines(
+export function templateLines(
   template: ListedServer,
   { backend, servers, running }: ExistingSite,
 ): HaproxyLine[] {
@@ -108,25 +98,37 @@ function templateLines(
 /** @param mayHideMembers false if each member has a line, so that these are other machines */
 function otherFindings(
   others: readonly HaproxyLine[],
-  { mayHideMembers, usesHash }: Record<"mayHideMembers" | "usesHash", boolean>,
+  { backend: { usesHash }, servers }: ExistingSite,
+  mayHideMembers: boolean,
 ): InspectionFinding[] {
   if (others.length === 0) return [];
   const states = others.map(stateOf);
   const labels = others
     .map(({ name }, i) => states[i] ? `${name} (${states[i]})` : name);
-  const text = "Drains cannot stop these servers, which match no known " +
-    `member: ${labels.join(", ")}`;
+  // Without HAProxy, nobody knows the servers of a template, or of a name that only it resolves.
+  const isCompared = servers.length > 0 &&
+    others.every(({ endpoint, listed }) => endpoint ?? parseIp(listed.address));
+  const text =
+    (isCompared
+      ? "Drains cannot stop these servers, which match no known member: "
+      : "These servers could not be compared with members: ") +
+    shortList(labels);
   if (!mayHideMembers) return [{ isGood: true, text }];
-  const advice = [
-    "If a line lists a member, put the member's IP address into it, once the service answers there. " +
-    "'serf plugin status' then says when to delete it",
-  ];
-  if (others.some(({ name }) => name.startsWith("server-template "))) {
+  const advice = servers.length === 0
+    ? ["'serf plugin status' compares them once the members have joined"]
+    : [
+      "If a line lists a member, put the member's IP address into it, once the service answers there. " +
+      "'serf plugin status' then says when to delete it",
+    ];
+  if (
+    servers.length > 0 &&
+    others.some(({ name }) => name.startsWith("server-template "))
+  ) {
     advice.push("If a template does, write its servers out as such lines");
   }
   if (states.some(Boolean)) {
     advice.push(
-      "Give such a member the tag backup=yes or its weight now, in its settings or tags file, " +
+      "Give a line's member the tag backup=yes or its weight now, in its settings or tags file, " +
         "and reload its agent; drain it if it is disabled",
     );
   }
@@ -143,110 +145,98 @@ function stateOf({ isOff, isBackup, weight }: HaproxyLine): string | undefined {
 
 /** Names the needed arguments of the lines that may list members, but are not copied from. */
 function uncopiedFindings(
-  uncopied: readonly HaproxyLine[],
-  matched: readonly HaproxyLine[],
-  serverArgs: string,
+  others: readonly HaproxyLine[],
+  { servers }: ExistingSite,
+  { backend, serverArgs, memberLines, advise }: Comparison,
 ): InspectionFinding[] {
   const memberArgs = argumentsIn(wordsOf(serverArgs));
   const isLost = (keyword: string): boolean =>
     isNeeded(keyword) && !memberArgs.has(keyword);
-  const losing = uncopied.filter(({ args }) => args.keys().some(isLost));
+  const losing = others.filter(({ args }) => args.keys().some(isLost));
   if (losing.length === 0) return [];
-  const keywords = keywordsOf(losing.map(({ args }) => args)).filter(isLost);
-  const names = losing.map(({ name }) => name).join(", ");
-  const lines = [...losing, ...matched].map(({ args }) => args);
+  const lines = losing.map(({ args }) => args);
+  const keywords = keywordsOf(lines).filter(isLost);
+  const words = [...backend.defaults, ...wordsOf(serverArgs)];
+  const active = others.filter(({ isOff, isBackup }) => !isOff && !isBackup);
+  const stops = servers.length === 0 && active.length > 0 &&
+    keywords.some((keyword) =>
+      active.every(({ listed }) => differsInProtocol(keyword, words, listed))
+    );
+  const names = shortList(losing.map(({ name }) => name));
+  const change = { serverArgs, keywords, lines: [...lines, ...memberLines] };
   return [{
     isGood: false,
+    stops,
     text: `Members do not get the ${keywordList(keywords)} of ${names}`,
-    advice: reinstallAdvice({ serverArgs, keywords, lines }),
+    advice: advise(change, stops),
   }];
 }
 
 /**
  * Compares a template with the members among its servers. The status never does, so the advice to
- * delete it or to keep it is given here.
+ * delete it or to keep it is given here. Nothing is copied from it, because its servers may be other
+ * machines tomorrow.
  *
  * @param all the lines of the whole backend, including those of templates
+ * @param hasArgs whether the user has set `server_args`
  */
 function templateFindings(
   lines: readonly HaproxyLine[],
-  { site: { backend, given }, all, serverArgs }: {
-    readonly site: ExistingSite;
-    readonly all: readonly HaproxyLine[];
-    readonly serverArgs: string;
-  },
+  all: readonly HaproxyLine[],
+  comparison: Comparison,
+  hasArgs: boolean,
 ): InspectionFinding[] {
+  const { backend, serverArgs, memberLines, advise } = comparison;
   const ofMembers = lines.filter(({ server }) => server);
   const [first] = ofMembers as [HaproxyLine];
-  const members = { defaults: backend.defaults, serverArgs };
-  const change = {
-    serverArgs,
-    lines: all.flatMap(({ server, args }) => server ? [args] : []),
-  };
-  const warnings = [
-    ...referenceGaps([first]),
-    ...portGaps([first]),
-    ...cookieGaps(backend, [first]),
-  ];
-  const isGiven = given.has("server_args");
-  const ofArguments = isGiven
-    ? argumentGaps(
-      [first],
-      members,
-      (keywords) => reinstallAdvice({ ...change, keywords }),
-    )
-    : uncopiedGaps(first, change);
-  const gaps = [...ofArguments, ...defaultGaps([first], members), ...warnings];
   // A template's servers can change, so they are no reason to advise a tag.
+  const gaps = gapsOf([first], comparison).filter(({ isOfTags }) => !isOfTags);
+  const memberArgs = argumentsIn(wordsOf(serverArgs));
+  const keywords = [...first.args.keys()].filter((each) =>
+    !memberArgs.has(each)
+  );
+  if (!hasArgs && keywords.length > 0 && !keywords.some(isNeeded)) {
+    gaps.push({
+      name: first.name,
+      text: `has ${keywordList(keywords)}, but the member does not`,
+      remedy: advise({ serverArgs, keywords, lines: memberLines }, false),
+    });
+  }
   const ofTags = tagGaps(all);
-  const differs = ofTags.some(({ name }) => name === first.name) ||
+  const own = ofTags.filter(({ name }) => name === first.name);
+  const differs = own.length > 0 ||
     ofMembers.some(({ isOff, server }) =>
       !isOff && server?.member.service.isDraining
     );
   const mustStay = gaps.length > 0 ||
     ofTags.some(({ needsOtherLines }) => needsOtherLines);
+  const stops = own.some(({ isForbidden }) => isForbidden);
   const names = new Set(ofMembers.map(({ server }) => server?.member.name));
+  const writeOut =
+    'write its servers out as lines with its arguments, such as "backup", and their present weights and states. Reload HAProxy';
   return [
-    {
-      isGood: false,
-      text: oneLine(
-        `Drains fail while "${first.name}" lists ${[...names].join(", ")}`,
-      ),
-      advice: differs
-        ? "Keep it: its servers differ from these members in weight, state or backup. " +
-          "The members also get requests as their own tags say, so one without backup=yes is active. To replace it, " +
-          'write its servers out as lines with its arguments, such as "backup", and their present weights and states. Reload HAProxy. ' +
-          "'serf plugin status' then says what the members lack"
-        : mustStay
-        ? "Keep it until this command, with -dry-run, says to delete it"
-        : "Delete a template, and reload HAProxy, once all of its servers are members, " +
-          "the plug-in is in step, and HAProxy has the members UP" +
-          (backend.usesHash ? `. ${MOVES_KEYS}` : ""),
-    },
-    ...gaps.map((gap) => ({
-      isGood: false,
-      stops: !isGiven && gap.isForbidden === true && !warnings.includes(gap),
-      text: `The line "${gap.name}" ${gap.text}`,
-      advice: gap.remedy,
-    })),
+    stops
+      ? {
+        isGood: false,
+        stops,
+        text:
+          `"${first.name}" has members as backups or out of service, but they would get requests`,
+        advice: `To compare each of them, ${writeOut}`,
+      }
+      : {
+        isGood: false,
+        text: oneLine(
+          `Drains fail while "${first.name}" lists ${[...names].join(", ")}`,
+        ),
+        advice: differs
+          ? "Keep it: its servers differ from these members in weight, state or backup. " +
+            `To replace it, ${writeOut}. 'serf plugin status' then says what the members lack`
+          : mustStay
+          ? "Keep it until this command, with -dry-run, says to delete it"
+          : `Delete a template (${first.place.path}:${first.place.line}), and reload HAProxy, once all of its servers are members, ` +
+            "the plug-in is in step, and HAProxy has the members UP" +
+            (backend.usesHash ? `. ${MOVES_KEYS}` : ""),
+      },
+    ...gapFindings(gaps),
   ];
-}
-
-/** Nothing is copied from a template, because its servers may be other machines tomorrow. */
-function uncopiedGaps(
-  { name, args, hasFixedPort }: HaproxyLine,
-  change: Omit<ArgumentChange, "keywords">,
-): Gap[] {
-  const memberArgs = argumentsIn(wordsOf(change.serverArgs));
-  const keywords = [...args.keys()].filter((each) => !memberArgs.has(each));
-  if (keywords.length === 0) return [];
-  const isForbidden = hasFixedPort &&
-    keywords.some((each) => changesTraffic(each) && !each.startsWith("no-"));
-  const advise = isForbidden ? retryAdvice : reinstallAdvice;
-  return [{
-    name,
-    text: `has ${keywordList(keywords)}, but the members do not`,
-    remedy: advise({ ...change, keywords }),
-    isForbidden,
-  }];
 }

@@ -24,6 +24,8 @@ export interface Directive {
   readonly words: readonly string[];
   /** The directives between its braces; empty if it ends with a semicolon. */
   readonly block: readonly Directive[];
+  /** The index in its file's text after its semicolon or its opening brace. */
+  readonly end: number;
 }
 
 export interface NginxConfigFile {
@@ -178,7 +180,7 @@ export function readFile(path: string, text: string): NginxConfigFile {
       open.pop();
     } else if (mark !== undefined) {
       const block: Directive[] = [];
-      open.at(-1)?.push({ words, block });
+      open.at(-1)?.push({ words, block, end: at });
       const isLua = words[0]?.endsWith("_by_lua_block");
       if (mark === "{" && isLua) at = endOfLua(text, at);
       else if (mark === "{") open.push(block);

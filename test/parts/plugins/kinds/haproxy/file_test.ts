@@ -222,7 +222,7 @@ testWithHaproxy(
     await plugin.inStep();
     assert.match(
       plugin.status.warnings?.join() ?? "",
-      /lists a-\w{6} a second time. Delete the line "server a" and reload/,
+      /haproxy.cfg:14 lists a-\w{6} a second time. Delete the line "server a" and reload/,
     );
     haproxy.edit(line, "");
     await until("the end of it", () => plugin.status.warnings?.length === 0);
@@ -280,17 +280,26 @@ testWithHaproxy("the advised socket is open to its group", async (haproxy) => {
     return (await kind.inspect?.(options))?.at(-1)?.advice ?? "";
   };
   const socket = `${haproxy.folder}/new.sock`;
+  assert.match(await adviceFor(socket), /with -set socket=\S+admin\.sock$/);
+  const [line = ""] =
+    /stats socket .*/.exec(Deno.readTextFileSync(haproxy.file)) ?? [];
+  haproxy.edit(line, "");
   const advice = await adviceFor(socket);
   // An HAProxy that is not root may not start with a group.
   assert.match(
     advice,
     /mode 660 level admin" in "global". If it starts as root, add "group"/,
   );
-  haproxy.edit("global\n", `global\n${/stats socket [^"]+/.exec(advice)}\n`);
+  haproxy.edit(
+    "global\n",
+    `global\n${/stats socket [^"]+/.exec(advice)}\n${line}\n`,
+  );
+  assert.equal(await adviceFor(socket), "Start or reload HAProxy");
   await haproxy.stop();
   await haproxy.run();
   assert.equal(await modeOf(socket), 0o660);
   assert.equal(await adviceFor(socket), "");
+  Deno.writeTextFileSync(haproxy.file, "backend web\n");
   assert.match(
     await adviceFor(`${haproxy.folder}/none/new.sock`),
     /needs the directory \S+none at each start$/,

@@ -61,7 +61,10 @@ for (
         assert.fail(warnings());
     plugin.set(members({ [key]: value }));
     await plugin.verified();
-    assert.match(warnings(), /(Delete the line "[^"]+" and reload nginx.*){2}/);
+    assert.match(
+      warnings(),
+      /Delete the lines "[^"]+", "[^"]+" and reload nginx/,
+    );
 
     await writeLines(nginx, "");
     await run([pathOf("nginx"), ...nginx.command.slice(1), "-s", "reload"]);

@@ -17,6 +17,7 @@ function adviceFor(
 ): string[] {
   const usual = {
     upstream: "web",
+    place: { path: "/web.conf", line: 3 },
     isBackup: false,
     isOff: false,
     weight: 1,
@@ -29,7 +30,7 @@ function adviceFor(
   );
   const servers = serversOf([viewMember("web1", { port: "80" })], "");
   return lineWarnings(linesOf(listed, servers), isInSync, "").map((text) =>
-    text.replace("The upstream lists 10.0.0.1:80 a second time. ", "")
+    text.replace("/web.conf:3 lists web1 a second time. ", "")
   );
 }
 
@@ -111,6 +112,11 @@ Deno.test("lineWarnings() advises a deletion only for parameters that it knows",
     await adviceFor("server 10.0.0.1 slow_start=5s;", "slow_start=5s"),
     /Delete the line/,
   );
+});
+
+Deno.test("lineWarnings() names the file and the number of the line", async () => {
+  const { advice } = await statusOf("\nserver 10.0.0.9;\n\nserver 10.0.0.1;\n");
+  assert.match(advice, /^\/nginx.conf:4 lists web1 a second time. Delete/);
 });
 
 Deno.test("unmatchedNames() names each line that stands for no member", async () => {
