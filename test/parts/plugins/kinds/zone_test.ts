@@ -49,6 +49,7 @@ Deno.test("renderZone() changes the serial together with the records", () => {
 
 Deno.test("a running zone plug-in renews the serial that it finds, once", () => {
   const entry = rawEntry({
+    use: "zone",
     zone: ZONE.zone,
     shared_name: "web",
     name_servers: ZONE.name_servers,
