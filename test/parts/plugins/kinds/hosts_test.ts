@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { DemoSandbox } from "../../../../demo/sandbox.ts";
 import { readNameOptions } from "../../../../lib/parts/plugins/lists/host_names.ts";
-import { renderHosts } from "../../../../lib/parts/plugins/kinds/hosts.ts";
+import {
+  readHosts,
+  renderHosts,
+} from "../../../../lib/parts/plugins/kinds/hosts.ts";
 import { PluginBench } from "../../../tools/plugins/harness.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
 
@@ -15,11 +18,14 @@ function written(
   names: Partial<typeof NAMES> = {},
   current = "",
 ): string[] {
-  return renderHosts(members, {
-    current,
-    block: "members",
-    names: { ...NAMES, ...names },
-  }).split("\n").slice(current.split("\n").length, -2);
+  return renderHosts(
+    members,
+    readHosts(members, {
+      current,
+      block: "members",
+      names: { ...NAMES, ...names },
+    }),
+  ).split("\n").slice(current.split("\n").length, -2);
 }
 
 Deno.test("hosts keeps all other lines, and renews its own", async () => {
@@ -120,4 +126,20 @@ Deno.test("hosts warns of a hand-written line with an old address", async () => 
     `${plugin.status.warnings}`,
     /^Hand-written lines give web3 another/,
   );
+});
+
+Deno.test("readHosts() keeps only the lines with names of members", () => {
+  const current =
+    "0.0.0.0 ad.example.com web10\n10.9.9.9\tother WEB1#old\r\n10.9.9.8 x # web2\n";
+  const members = [
+    viewMember("web1", {}, at(1)),
+    viewMember("web2", {}, at(2)),
+  ];
+  const { listed } = readHosts(members, {
+    current,
+    block: "members",
+    names: NAMES,
+  });
+  assert.deepEqual(listed.get("web1"), ["10.9.9.9"]);
+  assert.ok(!listed.has("ad.example.com") && !listed.has("web2"));
 });
