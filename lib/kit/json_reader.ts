@@ -77,6 +77,21 @@ export function readJson(text: string): JsonDocument {
 }
 
 /**
+ * Reads a single value into plain objects and arrays. It needs a fraction of the time and memory of
+ * `readJson`, because it notes no positions.
+ *
+ * @throws {TextSyntaxError} as `readJson` does
+ */
+export function readPlainJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    new Reader(text, { keepsItems: false }).whole();
+    throw error;
+  }
+}
+
+/**
  * Refuses a document with a repeated key, because one of its values would be lost.
  *
  * @throws {TextSyntaxError} for the first such key
@@ -207,6 +222,7 @@ const LITERALS: ReadonlyMap<string, readonly [string, JsonRead]> = new Map([
 
 class Reader {
   readonly #text: string;
+  readonly #keepsItems: boolean;
   readonly #positions: JsonPositions;
   readonly #repeats: JsonRepeat[] = [];
   /** The indexes of the brackets and the quotation mark that are still open. */
@@ -216,8 +232,10 @@ class Reader {
   #at = 0;
   #endText = "unexpected EOF";
 
-  constructor(text: string) {
+  /** @param options.keepsItems without it, the reader only checks the syntax */
+  constructor(text: string, { keepsItems = true } = {}) {
     this.#text = text;
+    this.#keepsItems = keepsItems;
     this.#positions = new JsonPositions(text);
   }
 
@@ -288,6 +306,7 @@ class Reader {
       if (!this.#take(":")) this.#fail("after object key");
       if (this.#opened.length === 1) this.#outer = key;
       const value = this.#value();
+      if (!this.#keepsItems) return;
       const ignored = starts.get(key);
       if (ignored !== undefined && isLost(entries.get(key), value)) {
         this.#repeats.push({
@@ -300,7 +319,7 @@ class Reader {
       starts.set(key, start);
       entries.set(key, value);
     });
-    this.#positions.note(entries, starts);
+    if (this.#keepsItems) this.#positions.note(entries, starts);
     return entries;
   }
 
@@ -308,10 +327,13 @@ class Reader {
     const items: JsonRead[] = [];
     const starts = new Map<number, number>();
     this.#nested("]", "after array element", () => {
-      starts.set(items.length, this.#at);
-      items.push(this.#value());
+      const start = this.#at;
+      const item = this.#value();
+      if (!this.#keepsItems) return;
+      starts.set(items.length, start);
+      items.push(item);
     });
-    this.#positions.note(items, starts);
+    if (this.#keepsItems) this.#positions.note(items, starts);
     return items;
   }
 

@@ -14,7 +14,7 @@
  * if one of its lines looks like a host name.
  */
 
-import { isMap, type JsonRead, readJson } from "../../kit/json_reader.ts";
+import { readPlainJson } from "../../kit/json_reader.ts";
 import { quoteText } from "../../kit/quote.ts";
 import { TextSyntaxError } from "../../kit/text_file.ts";
 import { cutText } from "../../kit/short_text.ts";
@@ -111,9 +111,16 @@ function quoted(text: string): string {
   return quoteText(cutText(text, QUOTED_MAX));
 }
 
+function fieldOf(
+  value: unknown,
+  name: "addr" | "members" | "targets",
+): unknown {
+  return (value as Record<string, unknown> | null)?.[name];
+}
+
 /** Reads the address of a member as `serf members -format=json` prints it. */
-function addressOfMember(member: JsonRead): string {
-  const address = isMap(member) ? member.get("addr") : undefined;
+function addressOfMember(member: unknown): string {
+  const address = fieldOf(member, "addr");
   if (typeof address === "string") return address;
   throw new SyntaxError('a member in its JSON has no "addr"');
 }
@@ -125,13 +132,13 @@ function addressOfMember(member: JsonRead): string {
  * @throws {SyntaxError} if it has another shape
  */
 function targetsIn(text: string): string[] {
-  const { value } = readJson(text);
-  const members = isMap(value) ? value.get("members") : undefined;
+  const value = readPlainJson(text);
+  const members = fieldOf(value, "members");
   if (Array.isArray(members)) return members.map(addressOfMember);
   const entries = Array.isArray(value) ? value : [value];
-  return entries.flatMap((entry: JsonRead): string[] => {
+  return entries.flatMap((entry: unknown): string[] => {
     if (typeof entry === "string") return [entry];
-    const targets = isMap(entry) ? entry.get("targets") : undefined;
+    const targets = fieldOf(entry, "targets");
     if (
       Array.isArray(targets) &&
       targets.every((target) => typeof target === "string")
