@@ -6,6 +6,7 @@ import {
   decodeFileReference,
   pushedNameOf,
 } from "../lib/parts/pushed_files/file_reference.ts";
+import { type JsonValue, renderJson } from "../lib/kit/json_writer.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import type { RpcEventPage } from "../lib/rpc/protocol.ts";
 import {
@@ -22,6 +23,7 @@ import {
   patternOf,
   VIEW_OF,
 } from "../lib/kit/wording.ts";
+import type { Terminal } from "./cli/terminal.ts";
 
 /** Parses a line of the audit log; see `docs/reference/access.md`. */
 const CHANGE = new RegExp(
@@ -48,6 +50,8 @@ const REQUEST_WORDS: ReadonlyMap<string, string> = new Map([
   ["query serf-encrypt", "request about encryption"],
 ]);
 
+const READ_ERROR = "Error reading events";
+
 export const command: Command = agentCommand({
   help: `timeline [options]
     Shows what happened in the cluster, as this agent saw it.
@@ -71,8 +75,10 @@ export const command: Command = agentCommand({
     if (/^\+?0\D*$/.test(since)) {
       call.terminal.err(`-since=${since} is an empty time range; try 1h.\n`);
     }
-    return await call.withClient("Error reading events", async (client) => {
-      const records: TimelineRecord[] = [];
+    return await call.withClient(READ_ERROR, async (client) => {
+      if (format === "json") {
+        return await printRecords(pagesOf(client, since), call.terminal);
+      }
       const formatter = new TimelineFormatter();
       const repeats = new Repeats();
       const show = (lines: readonly string[]): void => {
@@ -86,28 +92,57 @@ export const command: Command = agentCommand({
         if (page.lost > 0) formatter.skip();
         for (const json of page.records) {
           const record = JSON.parse(json) as TimelineRecord;
-          if (format === "json") records.push(record);
-          else {show(
-              repeats.add(record, timelineLines(record, formatter, internal)),
-            );}
+          show(repeats.add(record, timelineLines(record, formatter, internal)));
         }
       }
       show(repeats.flush());
-      if (format === "json") {
-        const { inMemorySince } = retention;
-        const json = {
-          lost,
-          ...(inMemorySince && { in_memory_since: inMemorySince }),
-          records,
-        };
-        return call.print({ text: "", json });
-      }
       if (lost > 0) call.terminal.err(`${lost} records are no longer there\n`);
       call.terminal.err(retentionText(retention));
       return 0;
     });
   },
 });
+
+/**
+ * Prints the JSON document page by page, because a log may have millions of records. A failure
+ * after the first record ends the document with the field `error`.
+ *
+ * @returns the exit code
+ */
+export async function printRecords(
+  pages: AsyncIterable<
+    Pick<RpcEventPage, "records" | "lost" | "inMemorySince">
+  >,
+  terminal: Pick<Terminal, "out" | "err">,
+): Promise<number> {
+  let hasBegun = false;
+  const end = (fields: JsonValue): void => {
+    const list = hasBegun ? "\n  ]" : '{\n  "records": []';
+    terminal.out(`${list},${renderJson(fields).slice("{".length)}\n`);
+  };
+  let lost = 0;
+  let since: string | undefined;
+  try {
+    for await (const page of pages) {
+      lost += page.lost;
+      since = page.inMemorySince;
+      if (page.records.length === 0) continue;
+      const items = page.records.map((json) =>
+        `\n    ${renderJson(JSON.parse(json), "    ")}`
+      );
+      terminal.out((hasBegun ? "," : '{\n  "records": [') + items.join(","));
+      hasBegun = true;
+    }
+  } catch (cause) {
+    if (!hasBegun) throw cause;
+    const error = `${READ_ERROR}: ${(cause as Error).message}`;
+    end({ error });
+    terminal.err(`${error}\n`);
+    return 1;
+  }
+  end({ lost, ...(since && { in_memory_since: since }) });
+  return 0;
+}
 
 export interface TimelineRecord {
   readonly [field: string]: string | number | boolean | null;

@@ -1,5 +1,10 @@
 import assert from "node:assert/strict";
-import { timelineLines, type TimelineRecord } from "../../cmd/timeline.ts";
+import { renderJson } from "../../lib/kit/json_writer.ts";
+import {
+  printRecords,
+  timelineLines,
+  type TimelineRecord,
+} from "../../cmd/timeline.ts";
 import {
   isInternalQuery,
   TimelineFormatter,
@@ -225,4 +230,32 @@ Deno.test("serf timeline shows a command's own requests only with -internal, or 
     "request to begin or end a drain, by [::1]:1",
   ]);
   assert.equal(timelineOf(records, true).length, 4);
+});
+
+Deno.test("printRecords() prints each page at once, and always one document", async () => {
+  const printed = async (sizes: readonly number[], failure?: Error) => {
+    let text = "";
+    async function* pages() {
+      for (const size of sizes) {
+        const before = text;
+        yield { records: Array(size).fill('{"type":"start"}'), lost: 1 };
+        assert.equal(text !== before, size > 0);
+      }
+      if (failure) throw failure;
+    }
+    const code = await printRecords(pages(), {
+      out: (part) => void (text += part),
+      err() {},
+    });
+    assert.equal(text, `${renderJson(JSON.parse(text))}\n`);
+    return [code, JSON.parse(text)];
+  };
+  const records = Array(3).fill({ type: "start" });
+  assert.deepEqual(await printed([0]), [0, { records: [], lost: 1 }]);
+  assert.deepEqual(await printed([0, 2, 1]), [0, { records, lost: 3 }]);
+  assert.deepEqual(await printed([3], new Error("closed")), [1, {
+    records,
+    error: "Error reading events: closed",
+  }]);
+  await assert.rejects(printed([], new Error("closed")), /closed/);
 });
