@@ -235,10 +235,22 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "A tokens file": ["access/access_file.ts FILE_BYTES_MAX"],
   "Tokens in the tokens": ["access/access_file.ts TOKENS_MAX"],
   "A snapshot, which": ["disk/snapshot_disk.ts FILE_BYTES_MAX"],
-  "A template of a plug-in": ["parts/plugins/kinds/template.ts TEMPLATE_MAX"],
+  "A template of a plug-in": [
+    "parts/plugins/kinds/template/parser.ts TEMPLATE_MAX",
+  ],
   "Time to render": [
-    "parts/plugins/kinds/template.ts RENDER_MS_MAX",
-    "parts/plugins/kinds/template.ts MEMBER_MS_MAX",
+    "parts/plugins/kinds/template/limits.ts RENDER_MS_MAX",
+    "parts/plugins/kinds/template/limits.ts MEMBER_MS_MAX",
+  ],
+  "Output of a template,": ["parts/plugins/kinds/template/limits.ts SIZE_MAX"],
+  "All strings, lists": ["parts/plugins/kinds/template/limits.ts MEMORY_MAX"],
+  "Time for `nginx": ["parts/plugins/kinds/nginx.ts READING_SECONDS_MAX"],
+  "A file with objects": [
+    "parts/plugins/kinds/nagios/config.ts OBJECTS_BYTES_MAX",
+  ],
+  "Standard error of an `exec`": [
+    "parts/plugins/kinds/exec.ts LOGGED_LINES_MAX",
+    "parts/plugins/kinds/exec.ts LOGGED_LINES_PER_SECOND",
   ],
   "The file that a plug-in": [
     "parts/plugins/files/target_file.ts FILE_BYTES_MAX",

@@ -38,7 +38,7 @@ const PLAIN_WORD = /^[\w@%+=:,./-]+$/;
 const END = /\nexit (\d+|refused)\n$/;
 const END_CHARS_MAX = 16;
 /** The exit status for a response that was cut off or timed out, as after SIGKILL. */
-const KILLED = 137;
+export const KILLED = 137;
 
 /**
  * Returns the line that would allow a command in the root command allowlist. Returns `undefined` if

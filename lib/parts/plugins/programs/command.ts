@@ -18,6 +18,7 @@ import {
 import { BackgroundJobs, EVICTION_TEXT } from "../../../process/program_io.ts";
 import { warnOfChild } from "../../../platform/children.ts";
 import {
+  KILLED,
   listingStep,
   missingRootSteps,
   rootLine,
@@ -112,6 +113,15 @@ export async function tryCommand(
   const end = await runAsAgent(command, { input, isParsed, env, ...limits });
   if (end.code === 0 || input !== undefined) return end;
   const root = await runAsRoot(command, limits);
+  // Root has a time limit of its own, which is just above the default.
+  if (root.code === KILLED && timeoutMs > COMMAND_TIMEOUT_MS) {
+    throw new PluginError(
+      `${
+        command[0]
+      }: killed while root ran it. To give it more time, raise RuntimeMaxSec ` +
+        "with 'systemctl edit serf-root@.service'",
+    );
+  }
   if (root.code !== undefined) return endOf(root.code, root.output, root.isCut);
   const reason = root.output || await rootAdvice(command, end.output);
   return { ...end, output: `${end.output}\n${reason}`.trim() };

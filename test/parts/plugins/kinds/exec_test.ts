@@ -90,3 +90,20 @@ Deno.test("exec ends a program that stays and does not answer as agreed", async 
     );
   }
 });
+
+Deno.test("exec logs only the beginning of a flood on standard error", async () => {
+  const { command } = await script(
+    "yes flood | head -n 1000000 >&2\n" +
+      "while read -r line; do echo '{\"ok\":true}'; done",
+  );
+  await using plugin = await PluginBench.start({
+    use: "exec",
+    command,
+    stays: true,
+  });
+  await plugin.inStep();
+  const count = (end: string) =>
+    plugin.log.filter((line) => line.endsWith(end)).length;
+  assert.ok(count("flood") >= 10_000 && count("flood") < 50_000);
+  assert.equal(count("the rest is not logged"), 1);
+});

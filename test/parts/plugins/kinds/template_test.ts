@@ -330,3 +330,62 @@ Deno.test("a template is read only up to its limit", async () => {
     (error: Error) => error.message.split(options.template).length === 2,
   );
 });
+
+Deno.test("append and prepend count only what they add", async () => {
+  const { options, text } = await folderWith(
+    `{% for i in (1..2000) %}{% assign all = all | append: "${
+      "a".repeat(99)
+    }" | prepend: 1 %}` +
+      "{% endfor %}{{ all | size }}",
+  );
+  await using plugin = await PluginBench.start(options, [viewMember("a")]);
+  await plugin.inStep();
+  assert.equal(await text(), "200000");
+});
+
+Deno.test("a long template is parsed in order, also inside blocks", async () => {
+  const numbers = Array.from({ length: 6_000 }, (_, i) => i);
+  const outputs = numbers.map((i) => `{{ ${i} }}`).join("");
+  const { options, text } = await folderWith(
+    `${outputs} {% if true %}${outputs}{% endif %} {% liquid\necho 1\nif true\necho 2\nendif\n%}`,
+  );
+  await using plugin = await PluginBench.start(options, [viewMember("a")]);
+  await plugin.inStep();
+  assert.equal(await text(), `${numbers.join("")} ${numbers.join("")} 12`);
+});
+
+Deno.test("a template that needs too much gets a plain message", async () => {
+  const repeated = (count: number, body: string) =>
+    `{% assign a = "${
+      "a".repeat(100_000)
+    }" %}{% for i in (1..${count}) %}${body}{% endfor %}`;
+  const tooLong = /a string, list or range has more than 16777216/;
+  const cases: readonly (readonly [string, RegExp])[] = [
+    [repeated(500, "b".repeat(500_000)), /the output has more than 16777216/],
+    [repeated(49_000_000, ""), tooLong],
+    [repeated(40, "{% assign a = a | append: a %}"), tooLong],
+    [repeated(40, "{% capture a %}{{ a }}{{ a }}{% endcapture %}"), tooLong],
+    [
+      repeated(600, "{% assign b = a | strip %}"),
+      /have built more than 50000000/,
+    ],
+    [
+      `{% capture c %}${repeated(2_000, "b".repeat(500_000))}{% endcapture %}`,
+      /a string is too long/,
+    ],
+    [
+      "{% if true %}".repeat(20_000) + "{% endif %}".repeat(20_000),
+      /nested too deeply/,
+    ],
+    ['{% include "in" %}', /a template cannot read other files/],
+    ["a".repeat(1_000_001), /at most 1000000 characters/],
+  ];
+  for (const [template, expected] of cases) {
+    const { options } = await folderWith(template);
+    const failure = async () => {
+      await using plugin = await PluginBench.start(options, [viewMember("a")]);
+      return await plugin.failure();
+    };
+    assert.match(await failure().catch(({ message }) => message), expected);
+  }
+});

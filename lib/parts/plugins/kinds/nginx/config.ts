@@ -130,9 +130,12 @@ export class NginxConfig {
   }
 }
 
-/** Tables for `geo` and `map` can have megabytes, and reading them would hold up the agent. */
+/** Matches a brace, or one of these words where a directive can begin. */
+const NEEDED = /(?:^|;)[ \t]*["']?(?:include|pid|server)\b|[{}]/m;
+
+/** Lists for `deny`, `geo` and `map` can have megabytes, and reading them would hold up the agent. */
 function readIfNeeded(path: string, text: string): NginxConfigFile {
-  return /include|pid|server|[{}]/.test(text)
+  return NEEDED.test(text)
     ? readFile(path, text)
     : { path, text, directives: [], unclearAt: undefined };
 }

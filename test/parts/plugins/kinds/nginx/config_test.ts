@@ -109,3 +109,24 @@ Deno.test("NginxConfig does not try each file against each include", () => {
   }
   assert.ok(tries < 50 * sites.length, `${tries}`);
 });
+
+Deno.test("NginxConfig parses a list only if it has a directive that matters", () => {
+  const isParsed = (text: string) =>
+    new NginxConfig(
+      dumpOf({ "/nginx.conf": "http { include list; }", "/list": text }),
+    )
+      .files[1]?.directives.length !== 0;
+  assert.ok(
+    !isParsed("# for each server\ndeny 10.0.0.1; # rapid\nobserver.example 1;"),
+  );
+  for (
+    const text of [
+      "\tserver a;",
+      "deny all; include b;",
+      '# a\r\n"pid" c;',
+      "a { }",
+    ]
+  ) {
+    assert.ok(isParsed(text), text);
+  }
+});
