@@ -21,6 +21,7 @@ import { summarizeSecurity } from "./security.ts";
 import { plainError } from "../cli/plain_error.ts";
 import type { Terminal } from "../cli/terminal.ts";
 import { DEPRECATION, WARNING } from "../../lib/kit/wording.ts";
+import { userName } from "../../lib/disk/denial.ts";
 
 /**
  * Validates the configuration and prints the result.
@@ -75,7 +76,7 @@ export async function checkAgent(
           terminal.wrap(indented(security.text), SECURITY_INDENT)
         }`
         : "");
-    const verdict = messages(report).map((each) =>
+    const verdict = messages(report, user).map((each) =>
       `${agentMessage(each, terminal)}\n`
     ).join("");
     const title = settings
@@ -86,7 +87,9 @@ export async function checkAgent(
   } else {
     terminal.expectJson();
     if (notes.length + problems.length > 0) {
-      terminal.err(messages(report).map((each) => `==> ${each}\n`).join(""));
+      terminal.err(
+        messages(report, user).map((each) => `==> ${each}\n`).join(""),
+      );
     }
     if (file !== undefined) terminal.out(`${renderJson(file)}\n`);
   }
@@ -101,9 +104,14 @@ function indented(lines: readonly string[]): string {
   return lines.map((line) => `    ${line}\n`).join("");
 }
 
-function messages({ notes, problems, merged }: ConfigCheckReport): string[] {
+function messages(
+  { notes, problems, merged, isDenied }: ConfigCheckReport,
+  user: string,
+): string[] {
   const conclusion = problems.length === 0
     ? `The configuration is valid${warningCount(notes)}`
+    : isDenied && user === "" && Deno.build.os !== "windows"
+    ? `The user ${userName()} cannot use this configuration. For an agent of another user, check it as root with -user=USER`
     : merged === undefined
     ? "The configuration is not valid; there may be more errors in files that cannot be read"
     : "The configuration is not valid";

@@ -10,6 +10,8 @@ import { KIND_NAMES, loadKind } from "../../lib/parts/plugins/registry.ts";
 import { renderColumns } from "../cli/format.ts";
 import type { PluginCall } from "./flags.ts";
 import { instructionLines } from "./notes.ts";
+import { givenOptions } from "../cli/given_options.ts";
+import { checkOptions } from "../../lib/parts/plugins/entry.ts";
 
 export async function listKinds(call: PluginCall): Promise<number> {
   const kinds = await Promise.all(KIND_NAMES.map(loadKind));
@@ -34,7 +36,10 @@ export async function showKind(
   const rows = options.map((
     each,
   ) => [each.key, each.default ?? "(required)", each.about]);
-  const instructions = kind.instructions(exampleOptions(kind));
+  const instructions = kind.instructions({
+    ...exampleOptions(kind),
+    ...givenOf(call, kind),
+  });
   return call.print({
     text: [
       `${kind.name}: ${kind.about}`,
@@ -81,5 +86,14 @@ function exampleOptions({ options }: PluginKind): PluginOptions {
       const isList = spec.type === "command" || spec.type === "list";
       return [[key, isList ? [word] : word]];
     }),
+  );
+}
+
+/** The options of `-set`, so that the samples fit them. */
+function givenOf({ values }: PluginCall, kind: PluginKind): PluginOptions {
+  const given = new Map(givenOptions(values.set, kind.options, kind.name));
+  const checked = checkOptions(kind, given, { isPartial: true });
+  return Object.fromEntries(
+    Object.entries(checked).filter(([key]) => given.has(key)),
   );
 }

@@ -7,14 +7,17 @@ import type {
 import {
   ANY_CONTENT,
   ENABLE_ROOT_SOCKET,
+  isListed,
   listingStep,
   missingRootSteps,
+  missingSocketStep,
   ROOT_COMMANDS,
 } from "../../lib/parts/plugins/programs/as_root.ts";
 import type { RpcPlugin } from "../../lib/rpc/protocol.ts";
 import { pasteable } from "../cli/pasted.ts";
 import type { Terminal } from "../cli/terminal.ts";
-import { wrappedLines } from "./status.ts";
+import { reasonOf, wrappedLines } from "./status.ts";
+import { SHOW } from "../../lib/parts/plugins/show_command.ts";
 
 interface Notes {
   readonly kind: PluginKind;
@@ -24,11 +27,14 @@ interface Notes {
   readonly instructions: string;
 }
 
-/** Matches a line of instructions that is no prose: empty, indented, `[Unit]`, `key=value`, `key:` or a statement. */
-const SAMPLE = /^($|[ []|\S*=|[\w-]+:$)|[{;]$/;
+/** Matches a line of instructions that is no prose: it is empty or indented. */
+const SAMPLE = /^($| )/;
+/** Instructions of up to this many lines are printed in place of the command that shows them. */
+const SHORT_SETUP_LINES = 8;
 
 /**
- * Renders the notes. A pipe gets all of them, and a terminal only those that need attention.
+ * Renders the notes. A pipe gets all of them, and a terminal only those that need attention. A status
+ * with an error (`withOneStep`) has the reason and the step, so only other findings follow it.
  *
  * @param status the first status of the plug-in, if an agent runs it
  */
@@ -37,13 +43,15 @@ export async function notesText(
   { isTerminal, columns }: Terminal,
   status?: RpcPlugin,
 ): Promise<string> {
+  if (status?.error) {
+    return findings.filter((each) => isNotable(each) && !isBlocking(each))
+      .flatMap((finding) => findingLines(finding, columns))
+      .map((line) => `${line}\n`).join("");
+  }
   const shown = isTerminal && status ? findings.filter(isNotable) : findings;
   // Without a change, a plug-in is in step even if it may not write its file.
   const hasWritten = status?.in_step && status.last_change !== null;
-  const isInError = rootLines.every((line) =>
-    status?.error?.text.includes(listingStep(line))
-  );
-  const forRoot = isTerminal && (hasWritten || isInError)
+  const forRoot = isTerminal && hasWritten
     ? []
     : await rootAdvice(rootLines, columns);
   const isSetUp = kind.needsNoSetup || !needsInstructions(findings, status);
@@ -57,6 +65,49 @@ export async function notesText(
   ].map((line) => `${line}\n`).join("");
 }
 
+/**
+ * Gives the error of a new plug-in the best step that is known. The command knows more than the
+ * agent: what the inspection has found, and all lines that root must allow.
+ */
+export async function withOneStep(
+  status: RpcPlugin,
+  { findings, rootLines, instructions }: Notes,
+): Promise<RpcPlugin> {
+  const { error } = status;
+  if (error === null) return status;
+  const reason = reasonOf(error);
+  const replaced = (step: string): RpcPlugin => ({
+    ...status,
+    error: { ...error, text: `${reason}. ${step}`, step },
+  });
+  if (error.step?.includes(listingStep(""))) {
+    const lines = await missingRootLines(rootLines);
+    const socket = await missingSocketStep();
+    const heading = `To let root do that, ${socket ? `${socket}, and ` : ""}${
+      listingStep("").trimEnd()
+    }`;
+    return lines.length === 0
+      ? status
+      : replaced([heading, ...lines.map((line) => `  ${line}`)].join("\n"));
+  }
+  const setup = filled(instructions).filter(Boolean);
+  if (error.step?.includes(SHOW) && setup.length <= SHORT_SETUP_LINES) {
+    return replaced(setup.join("\n"));
+  }
+  const { advice } = findings.find(({ text }) => text === reason) ?? {};
+  return advice === undefined ? status : replaced(advice);
+}
+
+function isBlocking(finding: InspectionFinding): boolean {
+  return !finding.isGood && (finding.blocks ?? isSolvedByInstructions(finding));
+}
+
+function isSolvedByInstructions(
+  { isGood, advice, needsInstructions }: InspectionFinding,
+): boolean {
+  return !isGood && (needsInstructions ?? advice === undefined);
+}
+
 /** Whether a finding is a problem, has advice, or has set an option. */
 function isNotable({ isGood, advice, options }: InspectionFinding): boolean {
   return !isGood || advice !== undefined || options !== undefined;
@@ -68,9 +119,7 @@ function needsInstructions(
 ): boolean {
   // Without an inspection, only the status can show that the program reads the file.
   if (findings.length === 0) return !status?.verified && !status?.error;
-  return findings.some(({ isGood, advice, needsInstructions }) =>
-    !isGood && (needsInstructions ?? advice === undefined)
-  );
+  return findings.some(isSolvedByInstructions);
 }
 
 export function findingLines(
@@ -89,17 +138,28 @@ export function findingLines(
 
 /** Indents the instructions of a kind. On a terminal, their paragraphs are filled to its width. */
 export function instructionLines(text: string, columns: number): string[] {
-  const lines: string[] = [];
-  for (const line of text.split("\n")) {
-    const continues = columns < Infinity && !SAMPLE.test(line) &&
-      !SAMPLE.test(lines.at(-1) ?? "");
-    lines.push(continues ? `${lines.pop()} ${line}` : line);
-  }
-  return lines
+  return (columns < Infinity ? filled(text) : text.split("\n"))
     .flatMap((line) =>
       SAMPLE.test(line) ? line : wrappedLines(line, columns - 2)
     )
     .map((line) => line && `  ${line}`);
+}
+
+/** Joins the lines of each paragraph of prose. */
+function filled(text: string): string[] {
+  const lines: string[] = [];
+  for (const line of text.split("\n")) {
+    const continues = !SAMPLE.test(line) && !SAMPLE.test(lines.at(-1) ?? "");
+    lines.push(continues ? `${lines.pop()} ${line}` : line);
+  }
+  return lines;
+}
+
+/** The lines that root's list lacks. It omits `any-content` lines, as `rootAdvice` does. */
+async function missingRootLines(all: readonly string[]): Promise<string[]> {
+  const lines = all.filter((line) => !line.startsWith(ANY_CONTENT));
+  const listed = await Promise.all(lines.map(isListed));
+  return lines.filter((_, i) => !listed[i]);
 }
 
 /**

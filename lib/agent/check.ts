@@ -59,6 +59,7 @@ import {
 } from "../system/start_error.ts";
 import { allWarnings } from "./warnings.ts";
 import { WARNING } from "../kit/wording.ts";
+import { isDenial } from "../disk/denial.ts";
 
 /** The maximum number of errors listed. A file that is not a configuration may have thousands. */
 const PROBLEMS_MAX = 40;
@@ -68,6 +69,8 @@ export interface ConfigCheckReport {
   readonly problems: readonly string[];
   /** The messages that a start would print, the warnings, and notes on ignored settings. */
   readonly notes: readonly string[];
+  /** Whether each error is a permission that this user lacks. */
+  readonly isDenied: boolean;
   /** Absent if a file could not be read. */
   readonly merged?: MergedSettings;
   readonly layers: readonly SettingsLayer[];
@@ -121,11 +124,13 @@ export async function checkConfiguration(
   if (errors.length > PROBLEMS_MAX) {
     problems.push(`There are ${errors.length - PROBLEMS_MAX} more errors`);
   }
+  const isDenied = errors.every(isDenial);
   const warn = (warnings: readonly string[]) =>
     warnings.map((warning) => WARNING + warning);
   if (isUnreadable) {
     return {
       problems,
+      isDenied,
       notes: warn([...warningsOf(layers), ...logged]),
       layers,
     };
@@ -142,7 +147,7 @@ export async function checkConfiguration(
       }
     }
   }
-  return { problems, notes, merged, layers };
+  return { problems, isDenied, notes, merged, layers };
 }
 
 /**

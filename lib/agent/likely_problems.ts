@@ -8,11 +8,12 @@ import { checkReplaceable, isMadeByService } from "../disk/usable.ts";
 import { addressProblem, addressWarning } from "../net/seed_address.ts";
 import { schemeOf, shownSeed } from "../net/seed_scheme.ts";
 import { hasUsableSeed } from "./config/settings.ts";
-import { systemErrorText } from "../system/system_error.ts";
 import { serviceTagWarnings } from "../kit/service_tags.ts";
 import { type MergedSettings, settingOf, SETTINGS } from "./config/table.ts";
 import { DECLARATIONS } from "./config/parts.ts";
 import type { WarningTopic } from "../parts/part.ts";
+import { pathErrorText } from "../disk/denial.ts";
+import { directoryOf } from "../disk/paths.ts";
 
 /** The files that the agent itself writes after a command, each with that command. */
 const CHANGED_FILES = { keyringFile: "serf keys", tagsFile: "serf tags" };
@@ -148,6 +149,6 @@ async function writeProblem(
   } catch (error) {
     const isLater = error instanceof Deno.errors.NotFound &&
       isMadeByService(path);
-    return isLater ? undefined : systemErrorText(error);
+    return isLater ? undefined : pathErrorText(directoryOf(path), error);
   }
 }

@@ -4,6 +4,7 @@ import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { ROOT_SOCKET } from "../../lib/parts/plugins/programs/as_root.ts";
 import { likelyProblems } from "../../lib/agent/likely_problems.ts";
 import { tempFolder } from "../tools/folder.ts";
+import { groupName, userName } from "../../lib/disk/denial.ts";
 
 Deno.test("likelyProblems() finds nothing in the defaults", async () => {
   assert.deepEqual(await likelyProblems(DEFAULT_SETTINGS), []);
@@ -69,15 +70,19 @@ Deno.test("likelyProblems() finds files that a command could not change", {
     path: folder.at("none"),
     list: folder.at("none"),
   });
+  const { uid, gid } = Deno.statSync(folder.path);
+  const denied =
+    `permission denied for the user ${userName()}: ${folder.path} has ` +
+    `the owner ${userName(uid)}:${groupName(gid) ?? gid} and the mode 0555`;
   if (Deno.uid() === 0) process.seteuid?.(65_534);
   try {
     assert.deepEqual(await likelyProblems(settings), [
       "'serf keys' will not work here, because it could not write " +
-      `${settings.keyringFile}: permission denied`,
+      `${settings.keyringFile}: ${denied}`,
       missing,
       `The plug-in nginx cannot write ${
         folder.at("servers")
-      }: permission denied. To let root write it, ` +
+      }: ${denied}. To let root write it, ` +
       "run 'systemctl enable --now serf-root.socket', and add to " +
       `/etc/serf/root-commands: test -s ${folder.at(".servers.serf.new")}`,
     ]);

@@ -19,6 +19,7 @@ import { lacks } from "../tools/programs.ts";
 import type { Outcome } from "../tools/run.ts";
 import {
   COLUMNS,
+  overlongBlocks,
   screenLines,
   unreadableLines,
   withoutChance,
@@ -284,4 +285,5 @@ Deno.test("an operator sees what first_week_plugins.txt shows", {
   if (Deno.args.includes("--update")) Deno.writeTextFileSync(RECORD, now);
   else assert.equal(withoutChance(now), withoutChance(written));
   assert.deepEqual(unreadableLines(seen.flatMap(({ output }) => output)), []);
+  assert.deepEqual(overlongBlocks(seen), []);
 });

@@ -14,6 +14,7 @@ import assert from "node:assert/strict";
 import { shellWords } from "../../lib/kit/shell_words.ts";
 import {
   COLUMNS,
+  overlongBlocks,
   screenLines,
   unreadableLines,
   withoutChance,
@@ -151,4 +152,5 @@ testVirtual("an operator sees what first_week.txt shows", async (cluster) => {
     assert.deepEqual(actual, expected);
   }
   assert.deepEqual(unreadableLines(seen.flatMap(({ output }) => output)), []);
+  assert.deepEqual(overlongBlocks(seen), []);
 });

@@ -1,7 +1,11 @@
 /** What `serf plugin` does without an agent; `test/e2e/plugins_test.ts` has the rest. */
 
 import assert from "node:assert/strict";
-import { instructionLines, notesText } from "../../cmd/plugin/notes.ts";
+import {
+  instructionLines,
+  notesText,
+  withOneStep,
+} from "../../cmd/plugin/notes.ts";
 import { statusText } from "../../cmd/plugin/status.ts";
 import { shellWords } from "../../lib/kit/shell_words.ts";
 import { readMemberList } from "../../lib/parts/plugins/preview.ts";
@@ -326,4 +330,41 @@ Deno.test("the inspection of a pool asks only for tags that its members lack", a
   };
   const [, slot = ""] = /slot=(\w+)$/.exec(await adviceFor(WEB)) ?? [];
   assert.match(await adviceFor({ ...WEB, slot }), /no key moves/);
+});
+
+Deno.test("an error is followed only by the findings that the status cannot have", async () => {
+  const notes = {
+    kind: await loadKind("haproxy"),
+    findings: [
+      { isGood: true, text: "it is installed" },
+      { isGood: false, text: "no socket", advice: "Add one", blocks: true },
+      { isGood: false, text: "not included" },
+      { isGood: false, text: "no retries", advice: "Add them" },
+    ],
+    rootLines: ["some command"],
+    instructions: "Add a backend",
+  };
+  const error = { text: "no socket. Start it", step: "Start it", since: "T" };
+  const status = { ...IN_STEP, in_step: false, last_change: null, error };
+  assert.equal(
+    await notesText(notes, new FakeTerminal(), status),
+    "!!  no retries\n    Add them\n",
+  );
+  assert.match(
+    statusText([status]),
+    /error +no socket\n +since T\n +next +Start it\n$/,
+  );
+  assert.match(
+    statusText([await withOneStep(status, notes)]),
+    /next +Add one\n$/,
+  );
+  // A finding with another cause must not give the step.
+  const other = { ...status, error: { text: "disk full", since: "T" } };
+  assert.deepEqual(await withOneStep(other, notes), other);
+});
+
+Deno.test("serf plugin show fits its samples to -set", async () => {
+  const [, text] = await plugin("show", "prometheus", "-set=file=/x/own.json");
+  assert.match(text, /files: \["\/x\/own\.json"\]/);
+  assert.equal((await plugin("show", "prometheus", "-set=fiel=/x"))[0], 1);
 });

@@ -184,7 +184,9 @@ testCluster(
     };
     await cluster.eventually("the reason is told", async () => {
       const text = (await status())[0]?.error?.text;
-      return text?.includes("closed/servers: permission denied. Set ") ||
+      return /closed\/servers: permission denied for the user .*\. Set /.test(
+        text ?? "",
+      ) ||
         text;
     });
     assert.equal(read(file), "old");

@@ -34,7 +34,7 @@ Deno.test({
     });
     if (code !== 0) return noteSkipped("Debian's package systemd-resolved");
     const options = { address: "127.0.0.1:7353", domain: "serf" };
-    const text = KIND.instructions(options);
+    const text = KIND.instructions(options).replace(/^ {2}/gm, "");
     const [, unit = ""] = /^(\[Unit\][^]*?WantedBy=.*\n)/m.exec(text) ?? [];
     assert.notEqual(unit, "");
 

@@ -24,6 +24,7 @@ import {
   type SettingsLayer,
 } from "./table.ts";
 import { NO_EXPLICIT_IP } from "../../kit/wording.ts";
+import { denialLine } from "../../disk/denial.ts";
 
 export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
   const merged: Record<string, unknown> = { ...DEFAULT_SETTINGS };
@@ -213,12 +214,18 @@ const BIND_HINTS: readonly (readonly [RegExp, string])[] = [
  * JSON form.
  */
 export function explainError(
-  { message, setting: name, item, remedy }: SettingError,
+  error: SettingError,
   layers: readonly SettingsLayer[],
 ): string {
+  const { setting: name, item, remedy } = error;
   const setting = settingOf(name);
-  if (setting === undefined) return message;
+  if (setting === undefined) return error.message;
   const given = layersWith(setting.name, layers);
+  const path = pathOf(setting.takes, given.at(-1)?.[setting.name]);
+  const denial = path ? denialLine(path, error) : "";
+  // The readers of some files add it themselves, for the errors of a reload.
+  const message = error.message +
+    (error.message.endsWith(denial) ? "" : denial);
   const locations = given.flatMap((layer) => {
     const { origin, lines, itemLines, [setting.name]: value } = layer;
     const lacksItem = item !== undefined && Array.isArray(value) &&
@@ -228,7 +235,7 @@ export function explainError(
     return line === undefined ? [origin] : [`${origin}, line ${line}`];
   });
   const { key, kind, flagName, takes } = setting;
-  const [, refusal] = BIND_HINTS.find(([end]) => end.test(message)) ?? [];
+  const [, refusal] = BIND_HINTS.find(([end]) => end.test(error.message)) ?? [];
   const known = remedy ?? refusal;
   if (locations.length > 0) {
     // The value is a valid path, so the file that it names must be at fault.
@@ -241,4 +248,12 @@ export function explainError(
   return flagName !== undefined && (isWrong || refusal !== undefined)
     ? `${message}\n    -${flagName} ${known ?? `takes ${takes}`}`
     : message;
+}
+
+/** The file, directory or Unix socket that the value of a setting names, if any. */
+function pathOf(takes: string, value: unknown): string | undefined {
+  if (typeof value !== "string") return undefined;
+  return takes === PATH || value.startsWith("/")
+    ? value
+    : /^unix:\/\/(.+)/.exec(value)?.[1];
 }

@@ -28,6 +28,7 @@ import {
   type PluginKind,
 } from "../plugin.ts";
 import { NameServer, nameTableOf, SERVER } from "../programs/name_server.ts";
+import { showCommand } from "../show_command.ts";
 
 const HEADING = "# Written by the Serf agent";
 /** The locations of dnsmasq's configuration on Debian. */
@@ -69,7 +70,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   rootCommands: ({ pid_file: path }) => [signalCommand(path, "SIGHUP")],
   inspect: async ({ file, server }) => [
     await programFinding(["dnsmasq", "--version"], "dnsmasq"),
-    await settingFinding(`hostsdir=${directoryOf(file)}`, CONFIG),
+    await hostsdirFinding(file),
     await versionFinding(new NameServer("dnsmasq", server)),
   ],
 
@@ -83,6 +84,15 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     /** Waits until dnsmasq's responses match the file, and returns whether they did in time. */
     const follows = () =>
       pollUntil(async () => await server.difference() === undefined, READING);
+    /** The step if dnsmasq lacks a member, and its configuration our directory. No signal helps then. */
+    const setupStep = async (): Promise<string | undefined> => {
+      if (!server.lacksAddress) return undefined;
+      const { isGood } = await hostsdirFinding(file);
+      const command = showCommand(KIND, { file, domain: options.domain });
+      return isGood
+        ? undefined
+        : `Add the lines that ${command} prints, and restart dnsmasq`;
+    };
     return {
       mode: "ownFile",
       file,
@@ -106,6 +116,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
           const reason = isOldVersion
             ? `dnsmasq ${version} forgets names only when it gets SIGHUP`
             : await server.difference();
+          const step = isOldVersion ? undefined : await setupStep();
+          if (reason && step) throw new PluginError(reason, { step });
           const text = `${reason}. ${(cause as Error).message}`;
           throw new PluginError(text, { cause });
         }
@@ -122,11 +134,16 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         const text = needsSighup(version) && mayBeStale
           ? `dnsmasq ${version} may still know members that have left`
           : await server.difference();
-        return text === undefined ? { is: "same" } : { is: "different", text };
+        if (text === undefined) return { is: "same" };
+        return { is: "different", text, step: await setupStep() };
       },
     };
   },
 };
+
+function hostsdirFinding(file: string): Promise<InspectionFinding> {
+  return settingFinding(`hostsdir=${directoryOf(file)}`, CONFIG);
+}
 
 /** The names and addresses in lines of a hosts file. */
 function tableIn(lines: readonly string[]): ReturnType<typeof nameTableOf> {

@@ -62,18 +62,22 @@ export async function missingRootSteps(
   line: string,
   shownLine: string = line,
 ): Promise<string | undefined> {
-  const steps: string[] = [];
-  try {
-    (await Deno.connect({ transport: "unix", path: ROOT_SOCKET.path })).close();
-  } catch (error) {
-    steps.push(
-      error instanceof Deno.errors.PermissionDenied
-        ? `put the agent's user into the group of ${ROOT_SOCKET.path}`
-        : `run '${ENABLE_ROOT_SOCKET}'`,
-    );
-  }
+  const socket = await missingSocketStep();
+  const steps = socket === undefined ? [] : [socket];
   if (await isListed(line) === false) steps.push(listingStep(shownLine));
   return steps.length === 0 ? undefined : steps.join(", and ");
+}
+
+/** Says what to do so that this user reaches root's socket; `undefined` if it does. */
+export async function missingSocketStep(): Promise<string | undefined> {
+  try {
+    (await Deno.connect({ transport: "unix", path: ROOT_SOCKET.path })).close();
+    return undefined;
+  } catch (error) {
+    return error instanceof Deno.errors.PermissionDenied
+      ? `put the agent's user into the group of ${ROOT_SOCKET.path}`
+      : `run '${ENABLE_ROOT_SOCKET}'`;
+  }
 }
 
 /**

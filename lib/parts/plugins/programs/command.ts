@@ -26,6 +26,8 @@ import {
 } from "./as_root.ts";
 import { PluginError } from "../plugin.ts";
 import { exitStatusText, patternOf } from "../../../kit/wording.ts";
+import { isDenial, withDenial } from "../../../disk/denial.ts";
+import { isAbsolute } from "../../../disk/paths.ts";
 
 /** How much of the end of the output is kept by default, bytes. */
 const OUTPUT_BYTES_MAX = 4_096;
@@ -64,6 +66,8 @@ export interface CommandResult {
   readonly output: string;
   /** Set if the beginning of the output is missing. The output then begins with "...". */
   readonly isCut?: true;
+  /** The end of `output` that says how to let root run the command. */
+  readonly step?: string | undefined;
 }
 
 /**
@@ -79,11 +83,11 @@ export async function runCommand(
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<string> {
-  const { code, output } = await tryCommand(command, options);
+  const { code, output, step } = await tryCommand(command, options);
   if (code === 0) return output;
   throw new PluginError(
     `${command[0]}: ${exitStatusText(code)}` + (output && `: ${output}`),
-    { mayQuote: output !== "" },
+    { mayQuote: output !== "", step },
   );
 }
 
@@ -123,8 +127,9 @@ export async function tryCommand(
     );
   }
   if (root.code !== undefined) return endOf(root.code, root.output, root.isCut);
-  const reason = root.output || await rootAdvice(command, end.output);
-  return { ...end, output: `${end.output}\n${reason}`.trim() };
+  const advice = root.output ? "" : await rootAdvice(command, end.output);
+  const output = `${end.output}\n${root.output || advice}`.trim();
+  return { ...end, output, ...(advice !== "" && { step: advice }) };
 }
 
 /**
@@ -225,5 +230,15 @@ function startError(
   { isMissing, reason, cause }: ProgramStartError,
 ): PluginError {
   const why = isMissing ? "no such program" : reason;
-  return new PluginError(`Cannot start ${path}: ${why}`, { cause });
+  const step = isMissing
+    ? "Install it, or correct its path in the plug-in's options"
+    : isDenial(cause)
+    ? "Let the agent's user execute it"
+    : undefined;
+  const text = withDenial(
+    `Cannot start ${path}: ${why}`,
+    path,
+    isAbsolute(path) && cause,
+  );
+  return new PluginError(text, { cause, step });
 }

@@ -22,7 +22,12 @@ export async function programFinding(
     return { isGood: true, text: line === "" ? program : line };
   } catch (error) {
     const advice = `Install it; Debian has it in ${debian}`;
-    return { isGood: false, text: (error as Error).message, advice };
+    return {
+      isGood: false,
+      text: (error as Error).message,
+      advice,
+      blocks: true,
+    };
   }
 }
 

@@ -43,6 +43,8 @@ export function nameTableOf(
 
 export class NameServer {
   readonly address: string;
+  /** Whether the last `difference` was an address of the file that the server lacks. */
+  lacksAddress = false;
   readonly #program: string;
   readonly #at: HostPort;
   #wanted: NameTable = new Map();
@@ -107,6 +109,7 @@ export class NameServer {
     answer: readonly string[] | undefined,
   ): string | undefined {
     const [name] = key.split(" ");
+    this.lacksAddress = false;
     if (answer === undefined) return `does not answer about ${name}`;
     const wanted = this.#wanted.get(key);
     if (wanted === undefined) {
@@ -115,6 +118,7 @@ export class NameServer {
       return old && `still answers ${old} for ${name}, which is gone`;
     }
     const missing = [...wanted].find((each) => !answer.includes(each));
+    this.lacksAddress = missing !== undefined;
     if (missing !== undefined) return `does not answer ${missing} for ${name}`;
     const surplus = answer.find((each) => !wanted.has(each));
     return surplus &&

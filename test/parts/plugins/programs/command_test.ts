@@ -21,7 +21,7 @@ Deno.test("runCommand() finds servers where ordinary users do not look", {
   );
   assert.match(
     stdout,
-    /^nginx version: .*\nCannot start nginy: no such program\n$/,
+    /^nginx version: .*\nCannot start nginy: no such program\. Install it.*\n$/,
   );
 });
 

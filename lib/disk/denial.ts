@@ -1,0 +1,104 @@
+/**
+ * Explains "permission denied": for which user, and who owns the path with which mode. The reader is
+ * often root, while the agent is not, so the bare words look wrong to them.
+ *
+ * HashiCorp's messages must keep their words, and get the explanation on a line of its own.
+ */
+
+import {
+  isSystemError,
+  systemErrorText,
+  usingFile,
+} from "../system/system_error.ts";
+import { directoryOf } from "./paths.ts";
+
+/** Whether the error, or one of its causes, is "permission denied". */
+export function isDenial(error: unknown): boolean {
+  return isSystemError(error, "EACCES") ||
+    error instanceof Error && isDenial(error.cause);
+}
+
+/**
+ * Returns `for the user serf: /etc/serf/keyring has the owner root:root and the mode 0600`. If this
+ * user cannot reach the path, or it does not exist, the nearest directory is described instead.
+ *
+ * @param path the directory, if a file in it was to be created, replaced or removed
+ * @returns `undefined` for any other error, and on Windows
+ */
+export function denialText(path: string, error: unknown): string | undefined {
+  if (!isDenial(error) || Deno.build.os === "windows") return undefined;
+  const user = `for ${ownUser()}`;
+  for (let at = path;; at = directoryOf(at)) {
+    try {
+      const { uid, gid, mode } = Deno.statSync(at);
+      const owner = `${userName(uid)}:${groupName(gid) ?? gid}`;
+      const bits = ((mode ?? 0) & 0o7777).toString(8).padStart(4, "0");
+      return `${user}: ${at} has the owner ${owner} and the mode ${bits}`;
+    } catch {
+      if (directoryOf(at) === at) return user;
+    }
+  }
+}
+
+/** The system's text for an error at a path, with `denialText` if that applies. */
+export function pathErrorText(path: string, error: unknown): string {
+  return withDenial(systemErrorText(error), path, error);
+}
+
+/** Appends `denialText` to a message that ends with the system's text. */
+export function withDenial(text: string, path: string, error: unknown): string {
+  const denial = denialText(path, error);
+  return denial === undefined ? text : `${text} ${denial}`;
+}
+
+/**
+ * Creates, replaces or removes a file, like `usingFile`. A denial describes its directory.
+ *
+ * @throws {Error} of the class `Failure`
+ */
+export async function changingFile<Result>(
+  ...[operation, path, work, Failure]: Parameters<typeof usingFile<Result>>
+): Promise<Result> {
+  try {
+    return await usingFile(operation, path, work, Failure);
+  } catch (thrown) {
+    const error = thrown as Error;
+    error.message = withDenial(error.message, directoryOf(path), error.cause);
+    throw error;
+  }
+}
+
+/** A line to append to one of HashiCorp's messages; empty for any other error. */
+export function denialLine(path: string, error: unknown): string {
+  const denial = denialText(path, error);
+  return denial === undefined ? "" : `\n    Denied ${denial}`;
+}
+
+function ownUser(): string {
+  try {
+    return `the user ${userName()}`;
+  } catch {
+    // A command may have dropped Deno's permission to ask.
+    return "this user";
+  }
+}
+
+/** The name of a user, by default of this process, or the id if /etc/passwd lacks it. */
+export function userName(uid: number | null = Deno.uid()): string {
+  return nameIn("/etc/passwd", uid) ?? `${uid}`;
+}
+
+export function groupName(gid: number | null): string | undefined {
+  return nameIn("/etc/group", gid);
+}
+
+/** Looks up an id in a table whose lines begin with `NAME:PASSWORD:ID`. */
+function nameIn(table: string, id: number | null): string | undefined {
+  try {
+    return Deno.readTextFileSync(table).split("\n")
+      .map((line) => line.split(":"))
+      .find((fields) => fields[2] === `${id}`)?.[0];
+  } catch {
+    return undefined;
+  }
+}
