@@ -44,9 +44,18 @@ export async function notesText(
   status?: RpcPlugin,
 ): Promise<string> {
   if (status?.error) {
-    return findings.filter((each) => isNotable(each) && !isBlocking(each))
-      .flatMap((finding) => findingLines(finding, columns))
-      .map((line) => `${line}\n`).join("");
+    const { step, text } = status.error;
+    const others = findings
+      .filter((each) => isNotable(each) && !isBlocking(each))
+      .flatMap((finding) => findingLines(finding, columns));
+    // The agent does not recognize every refusal, such as systemd's, as a missing permission.
+    const forRoot = step === undefined
+      ? await rootAdvice(
+        rootLines.filter((line) => !text.includes(listingStep(line))),
+        columns,
+      )
+      : [];
+    return [...others, ...forRoot].map((line) => `${line}\n`).join("");
   }
   const shown = isTerminal && status ? findings.filter(isNotable) : findings;
   // Without a change, a plug-in is in step even if it may not write its file.
