@@ -4,6 +4,7 @@
  */
 
 import {
+  bindText,
   decodingErrorText,
   ERRORS_OCCURRED,
   invalidKeysText,
@@ -14,7 +15,6 @@ import {
   resolveFailureText,
   suggestionText,
 } from "../../lib/kit/wording.ts";
-import { bindText } from "../../lib/system/start_error.ts";
 
 const BIND_CHAIN = new RegExp(
   `^${patternOf(bindText, ".*")} listen (?:tcp|udp) (\\S+): (?:bind: )?`,

@@ -7,13 +7,14 @@ import { NodeDriver } from "../net/driver.ts";
 import type { DriverOptions } from "../net/driver_options.ts";
 import { interfaceAddresses } from "../net/interfaces.ts";
 import type { AgentLog } from "../log/log.ts";
-import { AgentStartError, bindText, startText } from "../system/start_error.ts";
+import { AgentStartError } from "../system/start_error.ts";
 import { RuntimeWatch } from "./runtime_metrics.ts";
 import type { AgentFiles } from "./agent_files.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { engineConfig } from "./config/engine_config.ts";
 import { interfaceChoices } from "./config/interface_address.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
+import { bindText, startText } from "../kit/wording.ts";
 
 /** The dependencies of the node, which the agent provides. */
 interface NodeHooks extends Pick<DriverOptions, "onEvent" | "onNameLost"> {

@@ -51,14 +51,12 @@ import { openTags } from "./tags/own_tags.ts";
 import type { AgentLog } from "../log/log.ts";
 import {
   AgentStartError,
-  bindText,
   type ConfigError,
   runStartupStep,
   SettingError,
-  startText,
 } from "../system/start_error.ts";
 import { allWarnings } from "./warnings.ts";
-import { WARNING } from "../kit/wording.ts";
+import { bindText, startText, WARNING } from "../kit/wording.ts";
 import { isDenial } from "../disk/denial.ts";
 
 /** The maximum number of errors listed. A file that is not a configuration may have thousands. */

@@ -11,11 +11,7 @@ import { checkUdp } from "../platform/mod.ts";
 import { checkFree } from "../net/listen_check.ts";
 import { resolveEndpoint } from "../net/listener.ts";
 import { checkRpcPortFree } from "../rpc/rpc_port.ts";
-import {
-  AgentStartError,
-  bindText,
-  runStartupStep,
-} from "../system/start_error.ts";
+import { AgentStartError, runStartupStep } from "../system/start_error.ts";
 import type { AgentSettings, PlainSettings } from "./config/agent_settings.ts";
 import {
   declarationOf,
@@ -25,6 +21,7 @@ import {
   validationErrorsOf,
 } from "./config/parts.ts";
 import type { FileLocks } from "./file_locks.ts";
+import { bindText } from "../kit/wording.ts";
 
 const HTTP_SCHEME = /^https?:\/\//;
 /** `deno install -g` ignores the project's `deno.json`, which enables UDP. */

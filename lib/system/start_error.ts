@@ -82,13 +82,3 @@ export async function runStartupStep<T>(
 export function setupText(reason: string): string {
   return `Failed to setup the Serf agent: ${reason}`;
 }
-
-/** The message for a node that cannot listen for gossip. */
-export function bindText(reason: string): string {
-  return startText(`Failed to create memberlist: ${reason}`);
-}
-
-/** The message for a node that cannot be created. */
-export function startText(reason: string): string {
-  return `Failed to start the Serf agent: Error creating Serf: ${reason}`;
-}

@@ -2,9 +2,9 @@
 
 import { checkSnapshotFile } from "../../disk/snapshot_disk.ts";
 import { SnapshotStore } from "../../disk/snapshot_store.ts";
-import { startText } from "../../system/start_error.ts";
 import { type LoadedPart, nothingToReload } from "../part.ts";
 import type { SnapshotSettings } from "./settings.ts";
+import { startText } from "../../kit/wording.ts";
 
 export const part: LoadedPart<SnapshotSettings, unknown, SnapshotStore> = {
   failure: startText("Failed to setup snapshot: "),
