@@ -112,6 +112,32 @@ Deno.test("twemproxy: on TCP it is restarted, and again if it dies", {
   );
 });
 
+Deno.test(
+  "twemproxy: it runs with its old list while an exclusion stops the plug-in",
+  {
+    ignore: lacks("nutcracker", "memcached"),
+  },
+  async () => {
+    await using stage = new DemoSandbox();
+    await using caches = new Caches(stage, "memcached");
+    const members = [cacheAt((await caches.start()).port, "a")];
+    await using plugin = await PluginBench.start(
+      entryFor(caches, { where: { "name!": "b,c" } }),
+      members,
+    );
+    await plugin.inStep();
+    await caches.store(["key"]);
+    plugin.set([...members, cacheAt(1, "b")]);
+    assert.match(await plugin.failure(), /excludes no member/);
+    Deno.kill(Number(Deno.readTextFileSync(caches.pidFile)), "SIGKILL");
+    Deno.removeSync(caches.listen);
+    await until(
+      "another process",
+      async () => await caches.find(["key"]).catch(() => 0) === 1,
+    );
+  },
+);
+
 Deno.test("twemproxy: two pools of one file share its process", {
   ignore: lacks("nutcracker", "memcached"),
 }, async () => {
