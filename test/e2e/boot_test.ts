@@ -146,29 +146,21 @@ Deno.test({
 
 Deno.test({
   name:
-    "after the wait, an agent has its new settings, but no new VPN or bridge",
+    "after the wait, an agent has its new settings, and takes a second network but no bridge",
   ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
     using folder = tempFolder();
-    const vpn = [
-      "link add name vpn0 up type bridge",
-      "addr add 10.8.0.2/24 dev vpn0",
-      "route add default via 10.8.0.1",
+    const lan = [
+      "link add name lan up type bridge",
+      "addr add 10.8.0.2/24 dev lan",
     ];
-    const seed = network.add("seed");
-    seed.ip("addr add fd00::99/64 dev eth0 nodad");
-    await boot(seed, ["-bind=[::]"]).ready();
-    await Promise.all([vpn, DOCKER_BRIDGE].map(async (commands, i) => {
+    await Promise.all([lan, DOCKER_BRIDGE].map(async (commands, i) => {
       const machine = network.add(`web${i}`);
       machine.ip(`addr add fd00::${i + 2}/64 dev eth0 nodad`);
       const file = folder.at(`${i}.json`);
       Deno.writeTextFileSync(file, "{}");
-      const agent = boot(machine, [
-        `-config-file=${file}`,
-        "-retry-join=[fd00::99]",
-        "-retry-join=10.0.0.99",
-      ]);
+      const agent = boot(machine, [`-config-file=${file}`]);
       await agent.says(WAITING);
       agent.signal("SIGSTOP");
       machine.ip(...commands);
@@ -177,33 +169,29 @@ Deno.test({
       await untilTrue("the wait ends", () => agent.stdout.includes(READY), {
         withinMs: 180_000,
       });
-      const members = [...SERF, "members", `-name=${machine.name}`];
-      const { stdout } = await machine.run(members);
-      assert.match(stdout, /\[fd00::\d\]:7946 +alive +role=web/);
+      const { stdout } = await machine.run([...SERF, "members"]);
+      assert.match(stdout, /:7946 +alive +role=web/);
+      assert.match(stdout, i === 0 ? /10\.8\.0\.2:/ : /\[fd00::3\]:/);
       assert.match(
         await reachableCheck(machine),
-        i === 0 ? /To use 10\.8/ : /choose 172\.17\.0\.1\. To keep/,
+        i === 0 ? /^ok: No other/ : /choose 172\.17\.0\.1\. To keep/,
       );
     }));
   },
 });
 
 Deno.test({
-  name:
-    "settings from a pipe outlast the wait, which any lease ends at an IPv4 site",
+  name: "settings from a pipe outlast the wait",
   ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
     const web = ipv6Machine(network);
     const piped = `exec "$@" -config-file=<(echo '{ "node_name": "piped" }')`;
     const through = [...withUptime(5), "bash", "-c", piped, "bash"];
-    const agent = web.start(["agent", "-retry-join=10.0.0.1"], { through });
+    const agent = web.start(["agent"], { through });
     await agent.says(WAITING);
     agent.signal("SIGSTOP");
-    web.ip(
-      "link add name lan up type bridge",
-      "addr add 10.0.0.2/24 dev lan",
-    );
+    web.ip("addr add 10.0.0.2/24 dev eth0");
     agent.signal("SIGCONT");
     await agent.ready();
     assert.equal(await addressOf(web, "piped"), "10.0.0.2:7946");
@@ -211,40 +199,6 @@ Deno.test({
       agent.stdout + agent.stderr,
       /Keeping the settings as they were first read/,
     );
-  },
-});
-
-Deno.test({
-  name:
-    "a lease on another interface counts if the seed's name has only IPv4, or the agent is alone",
-  ignore: lacksUptimes(),
-  async fn() {
-    await using network = new Network();
-    using folder = tempFolder({ hosts: "10.0.0.1 seed.test\n" });
-    const mount = `mount --bind "$0" /etc/hosts && exec "$@"`;
-    const ownHosts = ["unshare", "-m", "sh", "-c", mount, folder.at("hosts")];
-    const through = [...withUptime(5), ...ownHosts];
-    await Promise.all([["-retry-join=seed.test"], []].map(async (flags, i) => {
-      const machine = network.add(`web${i}`);
-      machine.ip(`addr add fd00::${i + 2}/64 dev eth0 nodad`);
-      const agent = machine.start(["agent", "-node=web", ...flags], {
-        through,
-      });
-      await agent.says(WAITING);
-      machine.ip(
-        "link add name lan up type bridge",
-        "addr add 10.0.0.2/24 dev lan",
-      );
-      await untilTrue("the wait ends", () => agent.stdout.includes(READY), {
-        withinMs: 180_000,
-      });
-      // With a seed, it has no need to move.
-      if (i === 0) assert.doesNotMatch(agent.stdout, /fd00::/);
-      await untilTrue(
-        "it advertises the lease",
-        async () => await addressOf(machine, "web") === "10.0.0.2:7946",
-      );
-    }));
   },
 });
 
