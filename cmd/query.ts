@@ -26,7 +26,7 @@ import { AGENT_FLAG_NAMES, SELECTION_FLAG_NAMES } from "./cli/late_flags.ts";
 import { queryLimitMs } from "./cli/progress.ts";
 import type { Terminal } from "./cli/terminal.ts";
 import { untilInterrupted } from "./cli/watch.ts";
-import { whereFlag } from "./cli/where.ts";
+import { nodesFromFlag, whereFlag } from "./cli/where.ts";
 
 const RELAY_FACTOR_MAX = 255;
 const NO_RESULTS =
@@ -61,6 +61,7 @@ export const command: Command = agentCommand({
     "node": listFlag(`node <name>
       Only this member may answer. May be given several times
       to name several members.`),
+    "nodes-from": nodesFromFlag(),
     "tag": pairFlag(`tag <key>=<regexp>
       Only members whose tag <key> contains a match: role=web
       also selects webhook. May be given for several tags.`),
@@ -101,7 +102,6 @@ export const command: Command = agentCommand({
       await import(
         "./query/targets.ts"
       );
-    const wanted = await readTargets(values, terminal);
     const relayFactor = values["relay-factor"];
     if (relayFactor < 0 || relayFactor > RELAY_FACTOR_MAX) {
       return call.fail(
@@ -127,6 +127,8 @@ export const command: Command = agentCommand({
     if (values.group && (!values.results || values.format === "json")) {
       return call.fail("Error: -group is for the text that -results prints");
     }
+    const { readNameLines } = await import("./cli/name_lists.ts");
+    const lines = await readNameLines(values["nodes-from"]);
     const overdueMs = monotonicMs() + (values.timeout || TIMEOUT_MS_ASSUMED);
     let hasGivenUp = false;
     // The agent ends the query, so a hanging agent would keep us waiting for ever.
@@ -142,12 +144,13 @@ export const command: Command = agentCommand({
         terminal.err("    -format takes text or json\n");
         return 1;
       }
+      const wanted = await readTargets(values, lines, client, terminal);
       if (values.tag.length > 0) {
         const { notePartialMatches } = await import(
           "./query/partial_matches.ts"
         );
         const tags = parsePairs(values.tag);
-        await notePartialMatches(call, client, values.node, tags);
+        await notePartialMatches(call, client, wanted.nodes ?? [], tags);
       }
       const targets = await filtersOf(wanted, client, terminal);
       const explain = () => printNoMatchReason(wanted, client, terminal);

@@ -6,6 +6,7 @@
 import { FILE_BYTES_MAX } from "../../lib/parts/pushed_files/limits.ts";
 import type { AgentCall } from "./command.ts";
 import type { Wait } from "./progress.ts";
+import { isStandardInput, readSource } from "./source.ts";
 
 const OTHERS_READ = 0o004;
 
@@ -26,21 +27,12 @@ export const SENDING: Wait = {
 export async function readPayloadFile(
   path: string,
   call: AgentCall,
+  bytesMax: number = FILE_BYTES_MAX,
 ): Promise<Uint8Array | undefined> {
   try {
-    const { readStream } = await import("../../lib/disk/read_user_file.ts");
-    const { readable } = isStandardInput(path)
-      ? Deno.stdin
-      : await Deno.open(path);
-    const bytes = await readStream(readable, FILE_BYTES_MAX);
-    if (bytes !== undefined) return bytes;
-    call.fail(
-      `Error: ${path} has more than ${FILE_BYTES_MAX} bytes, which is the most that can be sent`,
-    );
-    return undefined;
+    return await readSource(path, bytesMax);
   } catch (error) {
-    const { fileErrorText } = await import("../../lib/system/system_error.ts");
-    call.fail(`Error: ${fileErrorText("open", path, error)}`);
+    call.fail(`Error: ${(error as Error).message}`);
     return undefined;
   }
 }
@@ -51,11 +43,6 @@ export async function isPrivateSource(path: string): Promise<boolean> {
   if (Deno.build.os === "windows") return false;
   const { mode } = await Deno.stat(path).catch(() => ({ mode: 0 }));
   return ((mode ?? 0) & OTHERS_READ) === 0;
-}
-
-/** Deno does not let most programs open /dev/stdin by its path. */
-function isStandardInput(path: string): boolean {
-  return path === "-" || path === "/dev/stdin";
 }
 
 /**

@@ -20,7 +20,12 @@ type Arguments = Pick<ParsedFlags<FlagTable>, "positionals" | "at">;
 export const AGENT_FLAG_NAMES: readonly string[] = ["rpc-addr", "rpc-auth"];
 
 /** The flags with which `serf query` selects members. */
-export const SELECTION_FLAG_NAMES: readonly string[] = ["where", "node", "tag"];
+export const SELECTION_FLAG_NAMES: readonly string[] = [
+  "where",
+  "node",
+  "nodes-from",
+  "tag",
+];
 
 /**
  * Matches what may follow the name of a flag: nothing, or one value. Several

@@ -10,7 +10,7 @@ import {
   tagOf,
 } from "../../lib/selection/selection.ts";
 import { wildcardAdvice } from "./expressions.ts";
-import { FlagError, pairFlag, parsePairs } from "./flags.ts";
+import { FlagError, listFlag, pairFlag, parsePairs } from "./flags.ts";
 import type { Terminal } from "./terminal.ts";
 
 export function whereFlag(): ReturnType<typeof pairFlag> {
@@ -18,6 +18,13 @@ export function whereFlag(): ReturnType<typeof pairFlag> {
     Only members whose name, status or tag <key> matches as
     a whole, such as -where role=web; role!=web excludes
     them. May be given several times, and all must hold.`);
+}
+
+/** `name_lists.ts` reads the files. */
+export function nodesFromFlag(): ReturnType<typeof listFlag> {
+  return listFlag(`nodes-from=FILE
+    Only the members that this file names, one on each line.
+    '-' is standard input.`);
 }
 
 /**

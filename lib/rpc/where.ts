@@ -151,6 +151,18 @@ export async function hasEmptyAlternative(
   return emptyMatchOf(expression, compile) === "accidental";
 }
 
+/** Drops the names that a `name!=` condition excludes. */
+export async function unexcludedNames(
+  names: readonly string[],
+  conditions: readonly Condition[],
+): Promise<string[]> {
+  const kept = await selectWhere(
+    names.map((name) => ({ name, status: "" })),
+    conditions.filter(({ key, isNegated }) => key === "name" && isNegated),
+  );
+  return kept.map(({ name }) => name);
+}
+
 /** Explains why the conditions select no members; empty if the client may not list members. */
 export async function explainEmptySelection(
   conditions: readonly Condition[],
@@ -164,7 +176,7 @@ export async function explainEmptySelection(
 }
 
 /** Returns `undefined` if the client's token lacks the `read` scope. */
-async function unlessRefused(
+export async function unlessRefused(
   listMembers: ListMembers,
 ): Promise<readonly Selectable[] | undefined> {
   try {

@@ -211,9 +211,14 @@ Deno.test("every entry point selects the same members", async (t) => {
 
   await t.step("in queries, which run nowhere else", async () => {
     for (const pairs of cases) {
-      const expected = expectedOf(pairs);
-      const running = expected.filter((name) => !/^(agent|lost)$/.test(name));
+      // In the command, the name of a member is never a pattern.
+      const exact = pairs.map(([key, text]): Pair => [
+        key,
+        key === "name" ? text.replace("web2.eu", "web2\\.eu") : text,
+      ]);
       for (const [door, ask] of Object.entries(queriesOf(fleet, pairs))) {
+        const expected = expectedOf(door === "serf query" ? exact : pairs);
+        const running = expected.filter((name) => !/^(agent|lost)$/.test(name));
         const what = `${door}: ${flagsOf(pairs)}`;
         assert.deepEqual(await ask(), expected, what);
         assert.deepEqual(fleet.takeRuns(), running, what);

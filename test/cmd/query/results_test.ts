@@ -295,11 +295,9 @@ Deno.test("a filter never reaches more than was meant", async (t) => {
     await ask(web, "-tag=role=web", "-tag=role=hook", "job");
     assert.equal(takeRuns(), "hook1");
     for (const names of ["web1|wbe2.eu", "(web1|wbe2\\.eu)"]) {
-      const { rows } = await ask(web, `-where=name=${names}`, "job");
-      assert.deepEqual([rows, takeRuns()], [
-        ["wbe2.eu no-answer", "web1 ok"],
-        "web1",
-      ]);
+      const { error, sent } = await ask(web, `-where=name=${names}`, "job");
+      assert.match(error, /There is no member wbe2\.eu$/);
+      assert.deepEqual([sent, takeRuns()], [false, ""]);
       const { code } = await run("rollout", `-where=name=${names}`, "job");
       assert.deepEqual([code, takeRuns()], [1, ""]);
     }

@@ -1,0 +1,108 @@
+/**
+ * A list of names runs on exactly its members, or on none, in `serf query` and `serf rollout`.
+ *
+ * @realtime responses must arrive before their queries end
+ */
+
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { withExactNames } from "../../cmd/cli/name_lists.ts";
+import { TestAgent } from "../agent/test_agent.ts";
+import { serf } from "../tools/command.ts";
+import { tempFolder } from "../tools/folder.ts";
+import { until } from "../tools/until.ts";
+
+const NAMES = ["w1", "w.2", "w-2", "x86+gpu", "c++(old", "zürich1"];
+
+Deno.test("withExactNames() leaves patterns and exclusions as they are", () => {
+  const known = new Set(NAMES);
+  for (
+    const text of [
+      "name=w.*|zürich1",
+      "name=a(b|x86+gpu|c)",
+      "name=[|]|w1",
+      "name=(?i)W1|W.2",
+      "name!=x86+gpu",
+      "role=w.2",
+    ]
+  ) assert.equal(withExactNames(text, known), text);
+});
+
+Deno.test("a list of names selects its members, or runs nothing", async (t) => {
+  await using ends = new AsyncDisposableStack();
+  const folder = ends.use(tempFolder({ runs: "" }));
+  const eventHandlers = [
+    `query:job=echo "$SERF_SELF_NAME" >> ${folder.at("runs")}`,
+  ];
+  const agents: TestAgent[] = [];
+  for (const name of NAMES) {
+    agents.push(ends.use(await TestAgent.start(name, { eventHandlers })));
+  }
+  const [agent] = agents;
+  assert.ok(agent);
+  for (const other of agents.slice(1)) {
+    await other.agent.join([agent.gossipAddress], false);
+  }
+  await until(
+    "all know all",
+    () => agents.every((each) => each.agent.aliveCount === NAMES.length),
+  );
+  const file = (content: string | Uint8Array): string => {
+    const path = folder.at(crypto.randomUUID());
+    Deno.writeFileSync(path, Buffer.from(content));
+    return `-nodes-from=${path}`;
+  };
+  const commands = [
+    ["query", "-results"],
+    ["rollout", "-settle=0s", "-batch=1/1"],
+  ];
+
+  for (const command of commands) {
+    const run = async (flags: readonly string[]) => {
+      Deno.writeTextFileSync(folder.at("runs"), "");
+      const end = await serf([...command, ...flags, "job"], { agent });
+      const runs = folder.read("runs").split("\n").filter(Boolean).sort();
+      return { code: end.code, said: end.stdout + end.stderr, runs };
+    };
+
+    await t.step(`${command[0]} runs on exactly the members`, async () => {
+      const cases: readonly (readonly [string[], string[]])[] = [
+        [["-where=name=x86+gpu|c++(old|w.2"], ["c++(old", "w.2", "x86+gpu"]],
+        [["-where=name=(w1|x86+gpu)"], ["w1", "x86+gpu"]],
+        [["-where=name=z.*|x86+gpu|db.*"], ["x86+gpu", "zürich1"]],
+        [["-where=name=w1|w9", "-where=name!=w9"], ["w1"]],
+        [[file("\ufeff# all\r\nw.2 \r\n\r\nc++(old # x\r\nw.2")], [
+          "c++(old",
+          "w.2",
+        ]],
+        [[file(Buffer.from("\ufeffzürich1\r\n", "utf16le"))], ["zürich1"]],
+        [[file("w1\n"), file("w-2\nx86+gpu\n"), "-where=name=w.*"], [
+          "w-2",
+          "w1",
+        ]],
+      ];
+      for (const [flags, expected] of cases) {
+        const { code, runs, said } = await run(flags);
+        assert.deepEqual({ code, runs }, { code: 0, runs: expected }, said);
+      }
+    });
+
+    await t.step(`${command[0]} runs nothing for a wrong list`, async () => {
+      const cases: readonly (readonly [string, RegExp])[] = [
+        ["-where=name=w1\r|w-2\r|zürich1", /no member "w1\\r", "w-2\\r"/],
+        ["-where=name=w1|zürich1|w9", /no member w9\n/],
+        ["-where=name=w.*|db1.eu", /no member db1\.eu\n/],
+        [file("w1\nw.*\n"), /no member w\.\*\n/],
+        [file("\r\n# none\n"), /lists no member/],
+        [file(Buffer.from("zürich1\n", "latin1")), /save the file as UTF-8/],
+        [`-nodes-from=${folder.at("missing")}`, /no such file/],
+        ["-nodes-from=", /has no value/],
+      ];
+      for (const [flag, message] of cases) {
+        const { code, runs, said } = await run([flag]);
+        assert.match(said, message);
+        assert.deepEqual({ code, runs }, { code: 1, runs: [] }, said);
+      }
+    });
+  }
+});
