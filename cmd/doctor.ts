@@ -32,6 +32,9 @@ const KINDS: readonly {
   { level: "ok", mark: "NOTE", noun: "note", first: [] },
 ];
 
+/** The checks whose failures fill the log with errors, so that its note would only repeat them. */
+const LOGGED_FAILURES: readonly string[] = ["keys", "label", "files"];
+
 /** The length of the longest name of a check. */
 const NAME_WIDTH = 11;
 
@@ -86,9 +89,10 @@ export function doctorText(
   const problems = checks.filter(({ level, advice }) =>
     level !== "ok" || advice !== ""
   );
-  // After a failure, the newest error of the log usually repeats it.
-  const hasFailure = problems.some(({ level }) => level === "fail");
-  const shown = problems.filter(({ name }) => !hasFailure || name !== "log");
+  const repeatsLog = problems.some(({ name, level }) =>
+    level === "fail" && LOGGED_FAILURES.includes(name)
+  );
+  const shown = problems.filter(({ name }) => !repeatsLog || name !== "log");
   const groups = KINDS.map((kind) => {
     const rankOf = ({ name }: Check): number =>
       kind.first.includes(name) ? kind.first.indexOf(name) : kind.first.length;

@@ -7,8 +7,21 @@
  * lines do not justify a dependency.
  */
 
+import { oneLine } from "./visible.ts";
+
 /** Longest word that is compared, characters. */
 const LENGTH_MAX = 64;
+
+/** Returns `. Did you mean 'WORD'?` for the end of an error, or nothing if no candidate is close. */
+export function suggestionFor(
+  word: string,
+  candidates: Iterable<string>,
+): string {
+  const meant = nearest(word, candidates);
+  return meant === undefined || meant === word
+    ? ""
+    : `. Did you mean '${oneLine(meant)}'?`;
+}
 
 /** The closest candidate, or `undefined` if none is close enough. */
 export function nearest(

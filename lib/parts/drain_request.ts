@@ -3,6 +3,7 @@
  * this code, and so its warnings. `lib/parts/rollout/drain.ts` describes the queries.
  */
 
+import { suggestionFor } from "../kit/nearest.ts";
 import type { RpcStats } from "../rpc/protocol.ts";
 import type { RpcTagChanges } from "../rpc/requests.ts";
 import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
@@ -352,9 +353,13 @@ async function drainOther(
       const message = `${node}: its agent does not know this request`;
       throw new DrainError("unsupported", message);
     }
-    throw await findMember(client, node) === undefined
-      ? new DrainError("failed", `There is no member ${node}`)
-      : new DrainError("silent", `${node} did not answer`);
+    const names = (await client.members()).map(({ name }) => name);
+    throw names.includes(node)
+      ? new DrainError("silent", `${node} did not answer`)
+      : new DrainError(
+        "failed",
+        `There is no member ${node}${suggestionFor(node, names)}`,
+      );
   }
   if (answer !== DRAIN_DONE) {
     const kind = answer === DRAIN_NOT_ALLOWED ? "notAllowed" : "failed";

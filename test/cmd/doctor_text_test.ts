@@ -38,6 +38,16 @@ Deno.test("doctorText() begins with the counts if there are only notes", () => {
   assert.deepEqual(headsOf(text), ["1 note;", "NOTE  log"]);
 });
 
+Deno.test("doctorText() does not blame the one of two members that has stayed", () => {
+  const members = HEALTHY.members.map((each) =>
+    each.name === "b" ? { ...each, status: "failed" as const } : each
+  );
+  const text = doctorText(
+    examine({ ...HEALTHY, members, testResults: new Map(), otherKeys: ["b"] }),
+  );
+  assert.match(text, /^FAIL +keys +Cannot decrypt what b sent/);
+});
+
 Deno.test("doctorText() begins with the wrong key of an agent that is alone", () => {
   const text = doctorText(examine({
     ...HEALTHY,

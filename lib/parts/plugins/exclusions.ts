@@ -3,7 +3,7 @@
  * give traffic or files to just the members that it was meant to exclude, so the plug-in stops.
  *
  * A value may have a comma or a space, so only the members show such a mistake: the condition
- * matches none of them, but a usual correction does (`selection_advice.ts`).
+ * matches none of them, but a usual correction matches a selected one (`selection_advice.ts`).
  */
 
 import {
@@ -12,6 +12,7 @@ import {
 } from "../../selection/conditions.ts";
 import {
   type Condition,
+  conditionsOf,
   type Selectable,
   type Selection,
   selectMembers,
@@ -21,8 +22,11 @@ import { PluginError } from "./plugin.ts";
 
 /** Matches words with `|` between them. They need no correction, so most agents load no compiler. */
 const WORDS = /^[\w.|()?:-]*$/;
+/** Matches syntax that only the author of a regular expression writes, so it is meant as one. */
+const DELIBERATE = /[[\\{^$]|[.)][*+?]/;
 
 export class ExclusionCheck {
+  readonly #conditions: readonly Condition[];
   /** The exclusions that have not matched a member yet. One that has is no mistake. */
   #unproven: readonly Condition[];
   readonly #members: () => readonly Selectable[];
@@ -30,9 +34,10 @@ export class ExclusionCheck {
   #goodIndex: string | undefined;
 
   /** @param members returns all members of the cluster */
-  constructor({ more = [] }: Selection, members: () => readonly Selectable[]) {
-    this.#unproven = more.filter(({ isNegated, expression }) =>
-      isNegated && !WORDS.test(expression)
+  constructor(where: Selection, members: () => readonly Selectable[]) {
+    this.#conditions = conditionsOf(where);
+    this.#unproven = this.#conditions.filter(({ isNegated, expression }) =>
+      isNegated && !WORDS.test(expression) && !DELIBERATE.test(expression)
     );
     this.#members = members;
   }
@@ -56,13 +61,14 @@ export class ExclusionCheck {
       selectMembers(members, [{ ...each, isNegated: false }], compile)
         .length === 0
     );
+    const selected = selectMembers(members, this.#conditions, compile);
     for (const condition of this.#unproven) {
       const { key, expression } = condition;
       const mayBeValue = expression.includes(",") &&
         members.some((each) => valueOf(each, key).includes(","));
       const remedy = mayBeValue
         ? undefined
-        : correctionOf(condition, { members, compile });
+        : correctionOf(condition, { members: selected, compile });
       if (remedy === undefined) continue;
       const problem = `In "where", ${
         conditionText(condition)

@@ -69,7 +69,7 @@ export function worstFinding(
   if (down.length > 0 && up === 0) {
     return { plugin, level: "fail", text: `no server is up: ${text}` };
   }
-  if (!isInSync && error !== null) {
+  if (!isInSync && error !== null && !status.awaits_reload) {
     return { plugin, level: "fail", text: `not in step since ${error.since}` };
   }
   if (status.pool?.healthy === 0) {
@@ -85,6 +85,9 @@ export function worstFinding(
       ? "its server list has no server"
       : "its server list has no healthy server";
     return { plugin, level, text };
+  }
+  if (status.awaits_reload) {
+    return { plugin, level: "warn", text: "its program needs a reload" };
   }
   // One broken server among healthy ones is a problem of its role, not of the plug-in.
   return lastingDown(down).length > 0
@@ -107,12 +110,14 @@ export function lastingDown<T extends { readonly returning?: boolean }>(
  */
 export function pluginState(status: RpcPlugin): Omit<PluginFinding, "plugin"> {
   const { in_step: isInSync, held, error, warnings: [warning] = [] } = status;
-  if (!isInSync && error !== null && held?.by !== "cold") {
-    const text = error.text.replace(/\s*\n\s*/g, " ");
-    if (error.next === undefined) return { level: "fail", text };
-    return { level: "fail", text: `${text.replace(/\.$/, "")}. ${error.next}` };
-  }
   const { level, text } = worstFinding(status) ?? {};
+  const hasWorse = status.awaits_reload && level === "fail";
+  if (!isInSync && error !== null && held?.by !== "cold" && !hasWorse) {
+    const text = error.text.replace(/\s*\n\s*/g, " ");
+    const level = status.awaits_reload ? "warn" : "fail";
+    if (error.next === undefined) return { level, text };
+    return { level, text: `${text.replace(/\.$/, "")}. ${error.next}` };
+  }
   if (level !== undefined && text !== undefined) return { level, text };
   if (status.selected === false) return { level: "ok", text: NOT_SELECTED };
   if (warning !== undefined) return { level: "warn", text: warning };

@@ -156,14 +156,9 @@ for (
         `-rpc-auth=${reader.trim()}`,
         ...args,
       );
-      const [, scope = ""] = /does not allow '(.*?)'/.exec(refusal) ??
-        assert.fail(refusal);
       const [, create = ""] = /`serf (token create .*?)`/.exec(refusal) ??
         assert.fail(refusal);
-      const token = await succeed(
-        a,
-        ...create.replace("SCOPE", scope).split(" "),
-      );
+      const token = await succeed(a, ...create.split(" "));
       a.agent.signal("SIGHUP");
       await cluster.spread();
       await succeed(a, name, `-rpc-auth=${token.trim()}`, ...args);

@@ -43,4 +43,15 @@ Deno.test("ExclusionCheck accepts values that have commas", async () => {
   assert.ok(!await stops("a,b", ["a", "a,b"], ["a"]), "that member has gone");
   assert.ok(!await stops("a,b", ["a", "b,c"]));
   assert.ok(!await stops("a[,]b", ["a"]));
+  assert.ok(await stops("db*", ["db1"]));
+  assert.ok(!await stops(".*,canary", ["web"]));
+  assert.ok(!await stops("db[0-9]*", ["db1-replica"]));
+});
+
+Deno.test("ExclusionCheck ignores members that other conditions leave out", async () => {
+  const check = new ExclusionCheck(
+    selectionOf(conditionsFrom([["role", "web"], ["name!", "db*"]])),
+    () => [viewMember("web1", { role: "web" }), viewMember("db1", {})],
+  );
+  assert.equal(await check.errorAt("1"), undefined);
 });

@@ -80,7 +80,7 @@ Deno.test("a config that a member refuses reaches no other one in waves, and is 
   assert.equal(refused.code, 1);
   assert.match(
     refused.stdout,
-    /^Rollout \w+ of config:app at 3 members\nWave 1: b\n {2}b failed after \S+: sh: exit status 1: not b\nStopped, because the canary failed: .*\nNothing was pushed: all members have the previous version\n$/,
+    /^Rollout \w+ of config:app at 3 members\nWave 1: b\n {2}b failed after \S+: sh: exit status 1: not b\nStopped, because the canary failed: .*\nNothing was pushed: all members have the files that they had before\n$/,
   );
   assert.equal(fleet.loads("a"), "one\n");
   assert.match(fleet.loads("b"), /not b\n(one\n)+$/);
@@ -89,7 +89,7 @@ Deno.test("a config that a member refuses reaches no other one in waves, and is 
   assert.equal(late.code, 1);
   assert.match(
     late.stdout,
-    /Nothing was pushed: all members have the previous version/,
+    /Nothing was pushed: all members have the files that they had before/,
   );
   await until(
     "the first member to have the old version",

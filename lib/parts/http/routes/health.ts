@@ -192,12 +192,19 @@ export function readyChecks(
  */
 function pluginCheck(
   name: string,
-  plugins: readonly Pick<RpcPlugin, "name" | "in_step" | "servers">[],
+  plugins: readonly Pick<
+    RpcPlugin,
+    "name" | "in_step" | "awaits_reload" | "servers"
+  >[],
 ): ReadinessCheck {
   const plugin = plugins.find((each) => each.name === name);
   const { up = 0, down = [] } = plugin?.servers ?? {};
   if (up === 0 && down.length > 0) {
     return check(`plugin ${name}`, false, "All its servers are down");
+  }
+  // Every load balancer awaits that reload at the same time, and each serves all members.
+  if (plugin?.awaits_reload) {
+    return check(`plugin ${name}`, true, "Awaits a reload");
   }
   const text = plugin === undefined
     ? "Is not configured"

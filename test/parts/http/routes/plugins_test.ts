@@ -20,12 +20,13 @@ Deno.test("the port tells how plug-ins are doing, and releases their lists", asy
   const some = { ...web, name: "some", servers: { up: 1, down } };
   const none = { ...web, name: "none", servers: { up: 0, down } };
   const dns = { ...web, name: "dns", in_step: false };
+  const late = { ...dns, name: "late", awaits_reload: true };
   await using port = await servePort(
     new FakeTarget({
       access,
       pluginsReport: () => ({
         configPaths: ["/etc"],
-        plugins: [web, dns, some, none],
+        plugins: [web, dns, some, none, late],
       }),
       releasePlugin(name) {
         if (name !== "web") {
@@ -37,7 +38,7 @@ Deno.test("the port tells how plug-ins are doing, and releases their lists", asy
   );
   using client = new HttpClient({ address: port.url });
   assert.deepEqual(await client.request("GET", "/v1/plugins"), {
-    plugins: [web, dns, some, none],
+    plugins: [web, dns, some, none, late],
   });
   await client.request("POST", "/v1/plugins/web/release");
   assert.deepEqual(released, ["web"]);
@@ -47,7 +48,7 @@ Deno.test("the port tells how plug-ins are doing, and releases their lists", asy
   });
 
   for (
-    const [names, failed] of [["web,some", []], ["web,dns,none,x", [
+    const [names, failed] of [["web,some,late", []], ["web,dns,none,x", [
       "dns",
       "none",
       "x",

@@ -135,7 +135,7 @@ testWithHaproxy(
       // With this method, HAProxy takes another weight only at its next reload.
       web("e", { weight: "3" }),
     ]);
-    await plugin.inStep();
+    assert.match(await plugin.failure(), /e has the weight 1, not 3/);
     assert.equal(await haproxy.states(), "slot1:UP slot2:UP slot3:UP");
     assert.equal(await haproxy.get(), "ok");
     assert.deepEqual(
@@ -144,10 +144,9 @@ testWithHaproxy(
     );
     // Fixed servers cannot become backups while HAProxy runs.
     plugin.set([web("b", { backup: "yes" })]);
-    assert.equal(
-      await plugin.failure(),
-      "In HAProxy, slot2 has other arguments: reload HAProxy once",
-    );
+    await until("the request for a reload", () =>
+      plugin.status.error?.text ===
+        "In HAProxy, slot2 has other arguments: reload HAProxy once");
     await haproxy.reload();
     await plugin.inStep();
     assert.equal(await haproxy.get(), "ok");

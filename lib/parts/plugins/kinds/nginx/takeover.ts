@@ -135,7 +135,14 @@ export async function takeoverFindings(
     .map(({ name, lines }) => {
       const where = ` of upstream ${name}`;
       return [
-        ...gapFindings(otherPortGaps(lines, servers, hasPort), where),
+        ...gapFindings(otherPortGaps(lines, servers, hasPort), where)
+          .map((each) =>
+            ours || hasPort ? each : ({
+              ...each,
+              advice: `${each.advice}. If that upstream is another service, ` +
+                `install it with -set port=${servers[0]?.port}`,
+            })
+          ),
         ...gapFindings(gapsOf(lines, options.server_args), where)
           .map((each) => ({ ...each, isInStatus: ours !== undefined })),
       ];
@@ -148,7 +155,7 @@ export async function takeoverFindings(
 }
 
 /**
- * Selects the upstreams that list a member. If there is none, it selects those that have only the
+ * Selects the upstreams that list a member. If there is none, it selects those that have exactly the
  * members' machines, at another port. These are other services if the user has named the port.
  */
 function likelyTargets<T extends { readonly lines: readonly NginxLine[] }>(
@@ -160,9 +167,12 @@ function likelyTargets<T extends { readonly lines: readonly NginxLine[] }>(
     .filter(({ lines }) => lines.some(({ server }) => server));
   if (listing.length > 0 || hasPort) return listing;
   const machines = new Set(servers.map(({ address }) => address));
+  const hostOf = ({ endpoint }: NginxLine): string =>
+    splitHostPort(endpoint).host;
   return upstreams.filter(({ lines }) =>
-    lines.every(({ endpoint, isOff, isBackup }) =>
-      isOff || isBackup || machines.has(splitHostPort(endpoint).host)
+    machines.isSubsetOf(new Set(lines.map(hostOf))) &&
+    lines.every((line) =>
+      line.isOff || line.isBackup || machines.has(hostOf(line))
     )
   );
 }

@@ -1,6 +1,7 @@
 /** Changes that only a reload makes safely: the status asks for it, and drains do not wait. */
 
 import assert from "node:assert/strict";
+import { pluginState } from "../../../../../lib/parts/plugins/findings.ts";
 import { PluginBench } from "../../../../tools/plugins/harness.ts";
 import { until } from "../../../../tools/until.ts";
 import type { HaproxyBench } from "./bench.ts";
@@ -17,6 +18,8 @@ async function asksForReload(
   await until(`${reason}`, () => reason.test(`${plugin.status.error?.text}`));
   await until(text, () => Deno.readTextFileSync(file).includes(text));
   assert.equal(plugin.status.in_step, false);
+  assert.equal(plugin.status.awaits_reload, true);
+  assert.equal(pluginState(plugin.status).level, "warn");
   assert.match(`${plugin.status.error?.next}`, /^Reload HAProxy/);
 }
 

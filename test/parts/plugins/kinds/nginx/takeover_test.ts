@@ -73,6 +73,9 @@ const SITES: Readonly<Record<string, [Site, RegExp?]>> = {
   "another service with other machines": [{
     upstreams: [`${OTHER_PORT} server 10.0.0.9:81;`],
   }],
+  "another service on one of the machines": [{
+    upstreams: ["server 10.0.0.1:3000;"],
+  }],
   "no upstream": [{ upstreams: [] }],
 };
 
