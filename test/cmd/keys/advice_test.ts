@@ -108,7 +108,7 @@ testVirtual(
       );
     assert.match(
       created.stderr,
-      /another machine, copy the file there, and reload/,
+      /`serf reload` on each agent that has this "tokens_file", or a copy/,
     );
     await copyAndReload();
     assert.deepEqual(await codes(), [0, 0]);

@@ -138,6 +138,10 @@ testWithHaproxy(
     assert.match(await plugin.failure(), /e has the weight 1, not 3/);
     assert.equal(await haproxy.states(), "slot1:UP slot2:UP slot3:UP");
     assert.equal(await haproxy.get(), "ok");
+    await until(
+      "the new file",
+      () => /# e$/m.test(Deno.readTextFileSync(haproxy.file)),
+    );
     assert.deepEqual(
       (await Deno.readTextFile(haproxy.file)).match(/# \w( .*)?$/gm),
       ["# d", "# b", "# e", "# c is left out: all 3 slots are taken"],
