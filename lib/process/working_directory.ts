@@ -50,6 +50,15 @@ export function rememberWorkingDirectory(): void {
   }
 }
 
+/** The directory's present path, or the path at the start if it was removed. */
+export function workingDirectory(): string | undefined {
+  try {
+    return Deno.cwd();
+  } catch {
+    return originalPath;
+  }
+}
+
 /** Whether this process is an agent that still has the directory in which it was started. */
 export function hasOriginalDirectory(): boolean {
   return originalPath !== undefined && !isRemoved();

@@ -2,7 +2,8 @@
 
 import type { RpcHandlers } from "../../rpc/port/rpc_handlers.ts";
 import { errorDetails } from "../../kit/error_details.ts";
-import { directoryOf } from "../../disk/paths.ts";
+import { directoryOf, isAbsolute } from "../../disk/paths.ts";
+import { workingDirectory } from "../../process/working_directory.ts";
 import type { SerfEvent } from "../../serf/event.ts";
 import type { LoadedPart, PartAgent } from "../part.ts";
 import { AgentPlugins, type AgentPluginsOptions } from "./agent_plugins.ts";
@@ -95,8 +96,12 @@ export function answersOf(
 ): Pick<RpcHandlers, "plugins" | "releasePlugin" | "retryPlugins"> {
   return {
     plugins(_, { permissions }) {
+      const { configPaths } = process;
+      const isRelative = configPaths.some((path) => !isAbsolute(path));
+      const directory = isRelative ? workingDirectory() : undefined;
       const report = {
-        configPaths: process.configPaths,
+        configPaths,
+        ...(directory !== undefined && { workingDirectory: directory }),
         plugins: plugins.report(permissions),
       };
       const [uid, gid] = [Deno.uid(), Deno.gid()];
