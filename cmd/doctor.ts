@@ -65,6 +65,10 @@ export const command: Command = agentCommand({
         json: { node, level, checks: checks.map((check) => ({ ...check })) },
       });
       worst = level;
+      if (level !== "ok") {
+        const [worstProblem = ""] = doctorText(report, Infinity).split("\n");
+        call.terminal.repeatFailure(worstProblem);
+      }
       return 0;
     }, {
       wait: {

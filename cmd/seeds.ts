@@ -32,19 +32,26 @@ export const command: Command = agentCommand({
           })),
         },
       });
-      return code === 0 && report.alive < report.expected ? 2 : code;
+      if (code !== 0 || report.alive >= report.expected) return code;
+      call.terminal.repeatFailure(aliveText(report));
+      return 2;
     }, {
       wait: { what: "Resolving the seeds", limitMs: RESOLVING_MS_MAX },
       unsupportedText: "HashiCorp's agents do not report their seeds",
     }),
 });
 
-function seedsText({ seeds, alive, expected }: RpcSeedsReport): string {
+function aliveText({ alive, expected }: RpcSeedsReport): string {
+  return `${alive} of ${expected} expected members are alive`;
+}
+
+function seedsText(report: RpcSeedsReport): string {
+  const { seeds, expected } = report;
   const text = seeds.length === 0
     ? "This agent has no seeds. Other agents may use it as their seed.\n"
     : `${renderColumns(seeds.flatMap(rowsOf))}\n`;
   if (expected === 0) return text;
-  return `${text}\n${alive} of ${expected} expected members are alive\n`;
+  return `${text}\n${aliveText(report)}\n`;
 }
 
 function rowsOf({ seed, error, places }: RpcSeed): string[][] {

@@ -114,7 +114,7 @@ export const command: Command = agentCommand({
     const lack = memoryError(nodes, needs, heapBytesMax);
     if (lack !== undefined) return call.fail(lack);
     if (needs.seconds >= LONG_SECONDS) {
-      terminal.err(`${needsText(nodes, needs)}\n`);
+      terminal.hint(`${needsText(nodes, needs)}\n`);
     }
     const startMs = monotonicMs();
     const profile = settings.profile as ProfileName;
@@ -164,7 +164,11 @@ export const command: Command = agentCommand({
     const { join, event, busyEvent, failure } = report;
     const isComplete = [join, event, busyEvent, failure]
       .every(({ timesMs, of }) => timesMs.length === of);
-    return isComplete ? 0 : 1;
+    if (isComplete) return 0;
+    call.terminal.repeatFailure(
+      "An update has not reached all simulated members",
+    );
+    return 1;
   },
 });
 

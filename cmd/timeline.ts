@@ -15,7 +15,7 @@ import {
 } from "../lib/parts/http/ui/event_text.js";
 import { agentCommand, type Command } from "./cli/command.ts";
 import { plainError } from "./cli/plain_error.ts";
-import { pagesOf, RETENTION_HELP, retentionText, shownTime } from "./events.ts";
+import { noteRetention, pagesOf, RETENTION_HELP, shownTime } from "./events.ts";
 import { booleanFlag, textFlag } from "./cli/flags.ts";
 import {
   auditText,
@@ -85,9 +85,9 @@ export const command: Command = agentCommand({
         for (const line of lines) call.terminal.out(`${line}\n`);
       };
       let lost = 0;
-      let retention: Pick<RpcEventPage, "inMemorySince"> = {};
+      let firstPage: RpcEventPage | undefined;
       for await (const page of pagesOf(client, since)) {
-        retention = page;
+        firstPage ??= page;
         lost += page.lost;
         if (page.lost > 0) formatter.skip();
         for (const json of page.records) {
@@ -97,7 +97,7 @@ export const command: Command = agentCommand({
       }
       show(repeats.flush());
       if (lost > 0) call.terminal.err(`${lost} records are no longer there\n`);
-      call.terminal.err(retentionText(retention));
+      if (firstPage !== undefined) noteRetention(call, firstPage);
       return 0;
     });
   },

@@ -19,6 +19,7 @@ import type { GivenSources } from "../../lib/agent/config/settings.ts";
 import { type JsonValue, renderJson } from "../../lib/kit/json_writer.ts";
 import { summarizeSecurity } from "./security.ts";
 import { plainError } from "../cli/plain_error.ts";
+import { ADVICE } from "../cli/format.ts";
 import type { Terminal } from "../cli/terminal.ts";
 import { DEPRECATION, WARNING } from "../../lib/kit/wording.ts";
 import { userName } from "../../lib/disk/denial.ts";
@@ -34,7 +35,8 @@ export async function checkAgent(
   { format, user }: { readonly format: string; readonly user: string },
 ): Promise<number> {
   if (!FORMATS.includes(format)) {
-    terminal.out(`==> Invalid output format "${format}"\n`);
+    const text = `Invalid output format "${format}"`;
+    terminal.outError(`==> ${text}\n`, text);
     return 1;
   }
   if (user !== "") {
@@ -45,9 +47,8 @@ export async function checkAgent(
     try {
       await becomeUser(user);
     } catch (error) {
-      terminal.out(
-        `==> Cannot check with -user: ${(error as Error).message}\n`,
-      );
+      const text = `Cannot check with -user: ${(error as Error).message}`;
+      terminal.outError(`==> ${text}\n`, text);
       return 1;
     }
   }
@@ -93,7 +94,14 @@ export async function checkAgent(
     }
     if (file !== undefined) terminal.out(`${renderJson(file)}\n`);
   }
-  return file === undefined ? 1 : 0;
+  if (file !== undefined) return 0;
+  // With JSON, standard error has the problems already.
+  if (format !== "json") {
+    const [first = "", ...others] = problems;
+    const more = others.length === 0 ? "" : ` (and ${others.length} more)`;
+    terminal.repeatFailure(first.split(ADVICE)[0] + more);
+  }
+  return 1;
 }
 
 /** The column of the values in the table of security. */

@@ -41,7 +41,10 @@ for (const place of ["the member itself", "another member"]) {
         const { code, stdout, stderr } = await drain("-wait", ...flags);
         assert.equal(code, 1, stdout);
         assert.match(stdout, /Nothing was done: .* w1 has no snapshot_path/);
-        assert.match(stderr, /^Set "snapshot_path" .* Or add -temporary/);
+        assert.match(
+          stderr,
+          /^Error draining: .*\nSet "snapshot_path" .* Or add -temporary/,
+        );
         assert.doesNotMatch(w1.log, /EventMemberUpdate: w1/);
       }
 
@@ -50,7 +53,7 @@ for (const place of ["the member itself", "another member"]) {
       assert.match(accepted.stdout, /^w1 gets no .* until its agent stops\n$/);
       const repeated = await drain("-wait");
       assert.equal(repeated.code, 1, repeated.stdout);
-      assert.match(repeated.stderr, /^Set "snapshot_path" /);
+      assert.match(repeated.stderr, /^Set "snapshot_path" /m);
       assert.equal(await isDrained(w1), true);
       assert.equal((await drain("-wait", "-undo")).code, 0);
 

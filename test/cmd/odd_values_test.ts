@@ -51,12 +51,12 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
 async function said(
   args: readonly string[],
   what = JSON.stringify(args).slice(0, 200),
-): Promise<{ code: number; text: string }> {
+): Promise<{ code: number; stdout: string; text: string }> {
   try {
     const { code, stdout, stderr } = await serf(args, { agent: NOBODY });
     const text = stdout + stderr;
     assert.doesNotMatch(text, /\n {4}at |undefined|\[object/, what);
-    return { code, text };
+    return { code, stdout, text };
   } catch (cause) {
     throw new Error(`${what} crashes: ${(cause as Error).stack}`);
   }
@@ -114,7 +114,7 @@ Deno.test("each setting takes odd values, or -check says what is wrong", async (
       folder.write("a.json", text);
       const args = ["agent", "-check", `-config-file=${path}`];
       const report = await said([...args, "-format=report"], text);
-      const { valid, problems } = JSON.parse(report.text);
+      const { valid, problems } = JSON.parse(report.stdout);
       assert.equal(report.code, valid ? 0 : 1, text);
       assert.equal(problems.length === 0, valid, text);
       for (const problem of problems as string[]) {

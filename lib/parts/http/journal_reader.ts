@@ -2,11 +2,16 @@
  * Turns the journal into streams of records. A stream is only a position in the journal, so a slow
  * reader costs no memory.
  *
- * If a reader has missed events, it gets a `gap` record. If it follows member events, it then gets
- * a snapshot of all members. The remaining events come after that, so a program that applies the
- * records in order ends with the current state.
+ * If a reader has missed events, it gets the records of `journal/gaps.ts`. It gets their snapshot
+ * only if it follows member events.
  */
 
+import {
+  type GapRecord,
+  lossGap,
+  RESTART_GAP,
+  snapshotOf,
+} from "../journal/gaps.ts";
 import type { JournalPage, JournalRecord } from "../journal/journal.ts";
 import { type EventFilter, isEventWanted } from "../../rpc/event_filter.ts";
 import { WeakMemo } from "./weak_memo.ts";
@@ -42,6 +47,10 @@ function toEventStreamRecord({ json }: JournalRecord): StreamRecord {
     id,
     json: event === "query" ? `${data},"id":"${id}"}` : `${data}}`,
   };
+}
+
+function toGapStreamRecord({ type, fields }: GapRecord): StreamRecord {
+  return { event: type, json: JSON.stringify(fields) };
 }
 
 export interface JournalReaderOptions {
@@ -101,8 +110,8 @@ export interface JournalStreamOptions {
   readonly lastId: string | undefined;
   /** How many older events a client without an id gets. */
   readonly recent?: number;
-  /** Returns the record with all members, which follows a gap. Absent if the client needs none. */
-  snapshot?(): StreamRecord;
+  /** Whether a snapshot of all members follows a gap. */
+  readonly needsSnapshot?: boolean;
   /** Whether the client may answer queries. It then counts as a responder while it reads. */
   readonly mayAnswer: boolean;
   /** Whether an event is still worth sending. By default all are. */
@@ -114,14 +123,14 @@ export function readEvents(
   target: HttpPortAgent,
   options: JournalStreamOptions,
 ): RecordSource {
-  const { filters, lastId, recent = 0, snapshot, isCurrent } = options;
+  const { filters, lastId, recent = 0, needsSnapshot, isCurrent } = options;
   const { journal } = target;
   const { oldest, newest } = journal;
   const last = lastId === undefined ? undefined : journal.numberOf(lastId);
   const isRestarted = lastId !== undefined && last === undefined;
-  const gapAfter = (id: string, data: unknown) => [
-    { event: "gap", id, json: JSON.stringify(data) },
-    ...(snapshot === undefined ? [] : [snapshot()]),
+  const gapAfter = (id: string, gap: GapRecord) => [
+    { ...toGapStreamRecord(gap), id },
+    ...(needsSnapshot ? [toGapStreamRecord(snapshotOf(target.members()))] : []),
   ];
   const firstRecent = () => {
     const events = journal.recent(oldest, Infinity).records
@@ -131,11 +140,7 @@ export function readEvents(
   const source = readJournal({
     target,
     next: isRestarted ? oldest : last === undefined ? firstRecent() : last + 1,
-    begin: isRestarted
-      ? gapAfter(journal.idOf(oldest - 1), {
-        reason: "The agent was restarted",
-      })
-      : [],
+    begin: isRestarted ? gapAfter(journal.idOf(oldest - 1), RESTART_GAP) : [],
     read: (next, max) => journal.recent(next, max),
     convert(record) {
       const { event } = record;
@@ -145,12 +150,7 @@ export function readEvents(
     },
     gap(lost, first) {
       const to = journal.idOf(first + lost - 1);
-      return gapAfter(to, {
-        reason: "The client was too slow or disconnected for too long",
-        lost,
-        from: journal.idOf(first),
-        to,
-      });
+      return gapAfter(to, lossGap(lost, { from: journal.idOf(first), to }));
     },
   });
   if (!options.mayAnswer) return source;

@@ -144,7 +144,7 @@ Deno.test("-check lists all problems, of flags, files and values, in order", asy
     },
   );
   assert.equal(outcome.code, 1);
-  assert.equal(outcome.stderr, "");
+  assert.equal(outcome.stderr, "Error: Invalid tag: 'foo' (and 14 more)\n");
   const found = messages(outcome).map((text) => text.split("\n")[0]);
   const create = "Failed to start the Serf agent: Error creating Serf: ";
   assert.deepEqual(found, [
@@ -272,7 +272,7 @@ Deno.test("-check -format=report prints everything as one document", async () =>
     validates_names: false,
   });
   const bad = await check(["-format=report", "-profile=x"]);
-  assert.deepEqual([bad.code, bad.stderr], [1, ""]);
+  assert.deepEqual([bad.code, bad.stderr], [1, "Unknown profile: x\n"]);
   assert.deepEqual(JSON.parse(bad.stdout), {
     valid: false,
     problems: [

@@ -241,7 +241,10 @@ testVirtual(
       ],
     );
     const staged = await fleet.config("push", "-batch=1", "apq", "/tmp/new");
-    assert.deepEqual([staged.code, staged.stderr], [1, ""]);
+    assert.equal(staged.code, 1);
+    // It has only the failure, without the warning.
+    assert.match(staged.stderr, /^.+\n$/);
+    assert.ok(staged.stdout.includes(staged.stderr.trim()));
     assert.equal((await fleet.push("one\n")).stderr, "");
     const { stdout } = await fleet.push("not b\n");
     assert.match(stdout, /\nRefused by 1 of 2 members that use it\n/);

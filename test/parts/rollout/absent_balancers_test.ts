@@ -51,7 +51,9 @@ async function drain(
     "-wait",
     ...flags,
   );
-  return [code, stdout + stderr];
+  // Standard error repeats a failure.
+  const repeated = code === 0 ? "" : stdout;
+  return [code, stdout + stderr.replace(repeated, "")];
 }
 
 for (const signal of ["SIGKILL", "SIGINT"] as const) {
