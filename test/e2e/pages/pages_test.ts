@@ -18,6 +18,7 @@ import { comesTrue } from "../../tools/until.ts";
 import { type Block, blocksOf, isShown, type Typed } from "./page.ts";
 import type { Note, Page } from "./notes.ts";
 import { COMMANDS } from "./commands.ts";
+import { FLEET } from "./fleet.ts";
 import { GUIDES, SET_UP } from "./guides.ts";
 import { INTRODUCTION } from "./introduction.ts";
 import { REFERENCE } from "./reference.ts";
@@ -27,6 +28,7 @@ import { lacksSandbox, Sandbox } from "./sandbox.ts";
 const PAGES = {
   ...INTRODUCTION,
   ...GUIDES,
+  ...FLEET,
   ...COMMANDS,
   ...SERVICES,
   ...REFERENCE,
