@@ -2,6 +2,7 @@
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { utf8Text } from "../lib/kit/bytes.ts";
+import { withInternal } from "../lib/kit/internal_options.ts";
 import { renderJson } from "../lib/kit/json_writer.ts";
 import { withFilters } from "../lib/api/requests.ts";
 import type { QueryFilters } from "../lib/selection/query_filters.ts";
@@ -20,6 +21,7 @@ import {
   listFlag,
   pairFlag,
   parsePairs,
+  textFlag,
 } from "./cli/flags.ts";
 import { formatFlag } from "./cli/format.ts";
 import { AGENT_FLAG_NAMES, SELECTION_FLAG_NAMES } from "./cli/late_flags.ts";
@@ -29,8 +31,11 @@ import { untilInterrupted } from "./cli/watch.ts";
 import { nodesFromFlag, whereFlag } from "./cli/where.ts";
 
 const RELAY_FACTOR_MAX = 255;
+const FILE_FLAGS: readonly string[] = ["file", "nodes-from", "output-dir"];
 const NO_RESULTS =
   `-results needs our agent, and not HashiCorp's. No query was sent. ${NEWER_AGENT_ADVICE}`;
+const NO_FILES =
+  `-file needs a later release of our agent. No query was sent. ${NEWER_AGENT_ADVICE}`;
 
 /** It must not advise a repeat, because a handler that succeeds without output does not respond. */
 const NO_RESPONSE_HINT =
@@ -81,6 +86,12 @@ export const command: Command = agentCommand({
     "group": booleanFlag(`
       With -results, show equal results once, and the members
       that differ last.`),
+    "file": textFlag(`file=FILE
+      With -results, send this file as the payload, up to
+      64 KiB. '-' is standard input.`),
+    "output-dir": textFlag(`output-dir=DIR
+      With -results, write the output of each member to a
+      file of its name in this directory.`),
     "no-ack": booleanFlag("Do not ask members to acknowledge the query."),
     "relay-factor": integerFlag(`relay-factor=0
       Through how many other members each answer is sent as
@@ -94,14 +105,25 @@ export const command: Command = agentCommand({
   takesPayload: true,
   refusesLate: [...AGENT_FLAG_NAMES, ...SELECTION_FLAG_NAMES, "results"],
   refusesAllLate: (values) => values.results,
+  refusesLateHelp: (values) => values.results,
 
   async run(call) {
     const { terminal, values } = call;
     if (values.results) call.errorFields = { sent: false };
-    const { filtersOf, printNoMatchReason, readTargets, warnOfUnknownTargets } =
-      await import(
-        "./query/targets.ts"
-      );
+    const {
+      filtersOf,
+      listsNames,
+      printNoMatchReason,
+      readNamedTargets,
+      readTargets,
+      warnOfUnknownTargets,
+    } = await import(
+      "./query/targets.ts"
+    );
+    // Mistakes are reported even without an agent, unless the members decide what the flags mean.
+    const checked = listsNames(values)
+      ? undefined
+      : await readTargets(values, terminal);
     const relayFactor = values["relay-factor"];
     if (relayFactor < 0 || relayFactor > RELAY_FACTOR_MAX) {
       return call.fail(
@@ -111,7 +133,7 @@ export const command: Command = agentCommand({
     if (values.node.some((node) => node.includes(","))) {
       terminal.err("For several members, repeat -node.\n");
     }
-    const [name, payload] = call.positionals;
+    const [name, argument] = call.positionals;
     if (name === undefined) {
       return call.failUsage("A query name must be specified.");
     }
@@ -127,8 +149,12 @@ export const command: Command = agentCommand({
     if (values.group && (!values.results || values.format === "json")) {
       return call.fail("Error: -group is for the text that -results prints");
     }
-    const { readNameLines } = await import("./cli/name_lists.ts");
-    const lines = await readNameLines(values["nodes-from"]);
+    const { file, "output-dir": outputDir } = values;
+    const { payload = argument, lines } = call.given.some((flag) =>
+        FILE_FLAGS.includes(flag)
+      )
+      ? await (await import("./query/files.ts")).openFiles(call)
+      : {};
     const overdueMs = monotonicMs() + (values.timeout || TIMEOUT_MS_ASSUMED);
     let hasGivenUp = false;
     // The agent ends the query, so a hanging agent would keep us waiting for ever.
@@ -144,7 +170,8 @@ export const command: Command = agentCommand({
         terminal.err("    -format takes text or json\n");
         return 1;
       }
-      const wanted = await readTargets(values, lines, client, terminal);
+      const wanted = checked ??
+        await readNamedTargets(values, lines, client, terminal);
       if (values.tag.length > 0) {
         const { notePartialMatches } = await import(
           "./query/partial_matches.ts"
@@ -166,8 +193,8 @@ export const command: Command = agentCommand({
           call,
           client,
           name,
-          options,
-          layout,
+          withInternal(options, { isFile: file !== "" }),
+          { layout, outputDir },
           async (count, isAlone) => {
             if (count === 0) await explain();
             if (isAlone) warnOfUnknownTargets(wanted, terminal);
@@ -198,7 +225,11 @@ export const command: Command = agentCommand({
         terminal.err(NO_RESPONSE_HINT);
       }
       return 0;
-    }, { unsupportedText: NO_RESULTS, onMissedKeepAlive });
+    }, {
+      needs: outputDir ? ["read", "write"] : [],
+      unsupportedText: file ? NO_FILES : NO_RESULTS,
+      onMissedKeepAlive,
+    });
   },
 });
 

@@ -27,10 +27,9 @@ export const SENDING: Wait = {
 export async function readPayloadFile(
   path: string,
   call: AgentCall,
-  bytesMax: number = FILE_BYTES_MAX,
 ): Promise<Uint8Array | undefined> {
   try {
-    return await readSource(path, bytesMax);
+    return await readSource(path, FILE_BYTES_MAX);
   } catch (error) {
     call.fail(`Error: ${(error as Error).message}`);
     return undefined;

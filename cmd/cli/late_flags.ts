@@ -8,7 +8,13 @@
  * are refused there, unless `--` precedes them.
  */
 
-import { FlagError, type FlagTable, type ParsedFlags } from "./flags.ts";
+import {
+  FlagError,
+  type FlagTable,
+  type FlagValues,
+  type ParsedFlags,
+  parseFlags,
+} from "./flags.ts";
 import { meantFlag } from "./pasted.ts";
 
 type Arguments = Pick<ParsedFlags<FlagTable>, "positionals" | "at">;
@@ -60,6 +66,26 @@ export function lateFlagError(
     `-${late} comes too late: the flags end at the name. Nothing was done`,
     `Put -${late} first, before the name; if it is not a flag, put -- before it`,
   );
+}
+
+/** Returns the values of the flags before a help flag, if that follows a positional argument. */
+export function valuesBeforeLateHelp(
+  table: FlagTable,
+  args: readonly string[],
+): FlagValues<FlagTable> | undefined {
+  const at = args.findIndex((arg) => /^(-h|--?help)$/.test(arg));
+  if (at < 0) return undefined;
+  try {
+    const { values, positionals } = parseFlags(
+      table,
+      args.slice(0, at),
+      "known",
+    );
+    return positionals.length > 0 ? values : undefined;
+  } catch (error) {
+    if (error instanceof FlagError) return undefined;
+    throw error;
+  }
 }
 
 /**

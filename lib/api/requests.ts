@@ -143,6 +143,7 @@ export function queryParams(
       | "filterTags"
       | "wantsResults"
       | "wantsAway"
+      | "isFile"
       | "areNodesMatched"
       | "statuses"
     >

@@ -8,6 +8,8 @@
 export interface InternalOptions {
   /** Lets our agents request retransmission of lost packets, as `queryResults` does. */
   readonly isReliable?: boolean | undefined;
+  /** Whether the payload of a query for results is a file. Only an `RpcClient` reads this. */
+  readonly isFile?: boolean | undefined;
   /** Whether `nodes` was expanded from a pattern, not listed explicitly. */
   readonly areNodesMatched?: boolean | undefined;
   /**

@@ -15,7 +15,10 @@ import {
   type WholeResult,
 } from "../wire/query_results.ts";
 
-export { RESULTS_TIMEOUT_MS } from "../wire/query_results.ts";
+export {
+  QUERY_FILE_BYTES_MAX,
+  RESULTS_TIMEOUT_MS,
+} from "../wire/query_results.ts";
 export type { ResultState };
 
 /** Results that give no ordinary reply. The silent members of a query share one payload. */
@@ -86,11 +89,26 @@ export type MemberResultJson = {
   readonly failed_since?: string;
 };
 
+/** Whether a handler of the query has begun on a member. After `no`, none will. */
+export type Began = "yes" | "no" | "unknown";
+
+const BEGAN_BY_STATE: Readonly<Record<ResultState, Began>> = {
+  "ok": "yes",
+  "failed": "yes",
+  "incomplete": "yes",
+  "timeout": "yes",
+  "not-started": "no",
+  "no-handler": "no",
+  "no-answer": "unknown",
+  "unknown": "unknown",
+};
+
 /** Collects the replies to a query for results; see `QueryParams.wantsResults`. */
 export class ResultList {
   readonly #waiting = new Set<string>();
   readonly #results: MemberResult[] = [];
   readonly #away: string[] = [];
+  readonly #began = new Map<string, Began>();
   #unsentCount = 0;
   #aloneCount = 0;
 
@@ -114,6 +132,10 @@ export class ResultList {
     return this.#waiting;
   }
 
+  began(node: string): Began {
+    return this.#began.get(node) ?? "unknown";
+  }
+
   /**
    * Adds a reply. An ack announces a member whose result is expected, and a
    * response has the result.
@@ -128,6 +150,11 @@ export class ResultList {
     if (result.isAlone) this.#aloneCount++;
     if (result.isUnsent) this.#unsentCount++;
     this.#results.push(memberResult(reply.from, result));
+    const { state, hasBegun } = result;
+    this.#began.set(
+      reply.from,
+      hasBegun === undefined ? BEGAN_BY_STATE[state] : hasBegun ? "yes" : "no",
+    );
     this.#waiting.delete(reply.from);
     return this.#results.at(-1);
   }
@@ -192,12 +219,15 @@ export function resultJson(result: MemberResult): MemberResultJson {
 
 /** The JSON fields that `serf query -results` and the HTTP API have in common. */
 export function listJson(list: ResultList): {
-  results: MemberResultJson[];
+  results: (MemberResultJson & { readonly began: Began })[];
   sent: boolean;
   away: { name: string; status: string }[];
 } {
   return {
-    results: list.sorted().map(resultJson),
+    results: list.sorted().map((result) => ({
+      ...resultJson(result),
+      began: list.began(result.node),
+    })),
     sent: list.isSent,
     away: list.away.map((name) => ({ name, status: "left" })),
   };

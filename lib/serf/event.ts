@@ -51,6 +51,12 @@ export interface QueryEvent {
   readonly deadlineMs: number;
   /** Present if the originator also wants failures to be reported; see `SerfEngine.report`. */
   readonly wantsResult?: true;
+  /**
+   * Present if a script must get the payload without an added newline.
+   *
+   * @internal
+   */
+  readonly isVerbatim?: true;
 }
 
 /** Everything that reaches the application. */

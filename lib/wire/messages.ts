@@ -179,6 +179,8 @@ const ALIVE: Type<Alive> = converted(
 export interface UserMessage {
   readonly kind: "user";
   readonly body: Uint8Array;
+  /** Only on streams, where no packet carries it; see `cluster_mark.ts`. */
+  readonly clusterMark?: number;
 }
 
 /** The messages of packets that are a struct. */

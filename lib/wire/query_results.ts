@@ -42,6 +42,8 @@ export const RESULTS_TIMEOUT_MS = 60_000;
 export const RESULT_OUTPUT_BYTES_MAX = 65_536;
 /** The same for standard error. */
 export const RESULT_STDERR_BYTES_MAX = 8_192;
+/** Maximum size of a payload that is a file, bytes. */
+export const QUERY_FILE_BYTES_MAX = 65_536;
 /** Output bytes per report. Leaves room in a packet for any `ResultHead` and a long node name. */
 export const RESULT_CHUNK_BYTES = 768;
 /** Maximum number of chunks in one retransmission request. */
@@ -122,7 +124,12 @@ export type ResultHead = Of<typeof HEAD>;
 const REPORT = struct({
   index: ["Index", u16],
   chunk: ["Piece", bytesOrNil],
-}, { head: ["Head", HEAD], isRunning: ["Running", bool] });
+}, {
+  head: ["Head", HEAD],
+  isRunning: ["Running", bool],
+  /** Whether a handler has begun. `isRunning` also covers handlers that are queued. */
+  hasBegun: ["Begun", bool],
+});
 export type ResultReport = Of<typeof REPORT>;
 
 const RETRANSMISSION_REQUEST = struct({
@@ -183,6 +190,8 @@ const RESULT = struct({
   isAway: ["Away", bool],
   /** Whether the originator knows no other live member. */
   isAlone: ["Alone", bool],
+  /** For `no-answer` and `unknown`: whether a handler has begun; absent if that is not known. */
+  hasBegun: ["Begun", bool],
 });
 export type WholeResult = Of<typeof RESULT>;
 

@@ -32,7 +32,7 @@ import {
 import { endAt } from "./msgpack_reader.ts";
 import { MsgpackScanner, STRUCT_LIMITS } from "./msgpack_scanner.ts";
 import { MsgpackWriter } from "./msgpack_writer.ts";
-import { bool, decode, int, type Of, struct } from "./record.ts";
+import { bool, decode, int, type Of, struct, u32 } from "./record.ts";
 import { WireError } from "./wire_error.ts";
 
 /**
@@ -53,7 +53,9 @@ const PUSH_PULL = struct({
 });
 
 /** What precedes a user message. */
-const USER = struct({ bodyBytes: ["UserMsgLen", int] });
+const USER = struct({ bodyBytes: ["UserMsgLen", int] }, {
+  clusterMark: ["Cluster", u32],
+});
 
 /** Encodes a message without layers, type byte included. */
 export function encodeStreamMessage(message: StreamMessage): Uint8Array {
@@ -66,8 +68,8 @@ export function encodeStreamMessage(message: StreamMessage): Uint8Array {
     case "released":
       return encodeStruct(MessageType.released, RELEASED, message);
     case "user": {
-      const { body } = message;
-      const header = { bodyBytes: body.length };
+      const { kind: _kind, body, ...mark } = message;
+      const header = { bodyBytes: body.length, ...mark };
       return concatBytes([encodeStruct(MessageType.user, USER, header), body]);
     }
     case "pushPull":
@@ -173,8 +175,9 @@ export function* decodeStreamBody(
       return yield* decodePushPull(body);
     case MessageType.user: {
       const start = endAt(body, 1);
-      const end = start + decodeUserHeader(body).bodyBytes;
-      return { kind: "user", body: body.subarray(start, end) };
+      const { bodyBytes, ...mark } = decodeUserHeader(body);
+      const end = start + bodyBytes;
+      return { kind: "user", body: body.subarray(start, end), ...mark };
     }
     case MessageType.error:
       return decode(ERROR, body, 1);

@@ -117,6 +117,8 @@ RPC    query                             | {"Name": "serf-rollout", "Payload": "
 RPC    query                             | {"Name": "serf-rollout", "Payload": "{\\"do\\": \\"run\\", \\"name\\": \\"serf-drain\\"}"} | rollout
 RPC    query-results                     | {"Name": "load"}                | query:load query:*
 RPC    query-results                     | {"Name": "serf-rollout"}        | rollout
+RPC    query-file                        | {"Name": "load"}                | query:load query:*
+RPC    query-file                        | {"Name": "serf-rollout"}        | rollout
 RPC    tags                              | {"DeleteTags": ["port"]}        | tags:port tags:*
 RPC    tags                              | {"DeleteTags": ["port", "role"]} | tags:*
 RPC    tags                              | {"Tags": {"port": "80"}}        | tags:port tags:*

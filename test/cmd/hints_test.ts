@@ -206,11 +206,15 @@ Deno.test("a refused request names the next step, but only at a terminal", async
       "user event exceeds configured limit of 512 bytes before encoding",
       /serf event -file=/,
     ],
-    ["query", "query exceeds limit of 1024 bytes", /serf config push/],
+    [
+      "query",
+      "query exceeds limit of 1024 bytes",
+      /serf query -results -file=FILE/,
+    ],
     [
       "query",
       "query exceeds limit of 1394 bytes, the size of a gossip packet",
-      /serf config push/,
+      /serf query -results -file=FILE/,
     ],
     ["join", otherKey, /the same encryption key/],
     ["join", joinErrorText(["encrypt.example: connection refused"]), /^$/],

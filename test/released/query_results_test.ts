@@ -30,6 +30,7 @@ function handlers(runs: string): string[] {
     `query:restart=echo $SERF_SELF_NAME >> ${runs}; ` +
     "[ $SERF_SELF_NAME != b ] || { echo unit not found >&2; exit 5; }",
     "query:warn=echo old flag >&2; echo 7",
+    "query:size=wc -c | tr -d ' '",
     "query:long=seq 12000",
     "query:endless=seq 20000",
     "query:slow=sleep 2; echo done",
@@ -162,6 +163,26 @@ testCluster(
             " a b go",
       );
     });
+
+    await step(
+      "a file runs there only if it would arrive unchanged",
+      async () => {
+        const send = (text: string) =>
+          ask(
+            a,
+            `-file=${cluster.writeFile("job", text)}`,
+            "-timeout=5s",
+            "size",
+          );
+        const text = SEQUENCE.slice(0, 40_000).replace(/.$/s, "x");
+        const longer = { state: "ok", output: "40001\n" } as const;
+        expect(await send(`${text}\n`), 0, { ...both(longer), go: longer });
+        expect(await send(text), 1, {
+          ...both({ state: "ok", output: "40000\n" }),
+          go: { state: "no-answer", output: "" },
+        });
+      },
+    );
 
     await step("its RPC port refuses it, and sends no query", async () => {
       const { code, stdout } = await go.command("ours", "query", [

@@ -237,6 +237,9 @@ function fakeAnswers(agent: FakeTarget): AgentRpcHandlers {
         const { payload = EMPTY_BYTES, filterTags = new Map() } = args;
         return agent.query({ ...args, payload, filterTags }, listener);
       }),
+    queryFile: () => {
+      throw new Error("The fake agent sends no files");
+    },
     installKey: ({ key }) => agent.changeKeys({ kind: "install", key }),
     useKey: ({ key }) => agent.changeKeys({ kind: "use", key }),
     removeKey: ({ key }) => agent.changeKeys({ kind: "remove", key }),

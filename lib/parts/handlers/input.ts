@@ -2,7 +2,7 @@
  * The input of a handler script: environment variables and standard input.
  *
  *     member events     NAME<TAB>ADDRESS<TAB>ROLE<TAB>TAGS<LF> for each member
- *     events, queries   the payload, with a newline added if it does not end in one
+ *     events, queries   the payload, with a newline added if it does not end in one; a file as it is
  *
  * Source: serf, `cmd/serf/command/agent/invoke.go`.
  */
@@ -62,6 +62,7 @@ export function handlerInput(event: ScriptEvent): Uint8Array {
     return utf8Bytes(event.members.map(memberLine).join(""));
   }
   const { payload } = event;
+  if ("isVerbatim" in event) return payload;
   const isTerminated = payload.length === 0 || payload.at(-1) === NEWLINE[0];
   return isTerminated ? payload : concatBytes([payload, NEWLINE]);
 }

@@ -40,6 +40,10 @@ export class PendingResult implements Handling {
     return this.#isOver;
   }
 
+  get hasBegun(): boolean {
+    return this.#hasBegun;
+  }
+
   /** Records that a reload has moved a handler of the query to this queue. */
   addQueue(queue: ResultQueue): void {
     this.#queues.set(queue, undefined);

@@ -13,6 +13,7 @@
 import { decodeFilter, type Filter } from "../../wire/serf_messages.ts";
 import { WireError } from "../../wire/wire_error.ts";
 import type { TestExpression, TestOutcome } from "./expressions.ts";
+import { isVerbatimFilter } from "./file_query.ts";
 
 const TAG_FILTERS_MAX = 64;
 
@@ -44,6 +45,7 @@ export function evaluateFilters(
 ): FilterResult {
   let tagFilters = 0;
   for (const bytes of encoded) {
+    if (isVerbatimFilter(bytes)) continue;
     let filter: Filter;
     try {
       filter = decodeFilter(bytes);

@@ -3,7 +3,7 @@
  *
  *     ask ──▶ RunningQueries ◀── responses ─────────────┐
  *      │                                                 │ to ourselves
- *      ├──▶ the "Query" queue (gossip), DirectQuery      │
+ *      ├──▶ the "Query" queue (gossip), or copies        │
  *      ▼                                                 │
  *     ArrivedQueries ──▶ ReplySender ──▶ other members ──┘
  *      │      ▲
@@ -50,6 +50,7 @@ import { type Progress, ResultStore } from "./result_store.ts";
 import { namesMembers, targetMembers } from "./target_members.ts";
 import { OutputFetcher } from "./output_fetcher.ts";
 import { copyFor } from "./direct_query.ts";
+import { StreamedCopies } from "./file_query.ts";
 import { hasWantedStatus } from "./recipients.ts";
 import {
   FINAL_COLLECTION_MS_MAX,
@@ -335,7 +336,11 @@ export class Queries {
     this.#ltimes.set(operation, message.ltime);
     const isCounted = (name: string) =>
       hasWantedStatus(core.memberTable, given, name);
+    const streamed = query.isStreamed
+      ? new StreamedCopies(core, message)
+      : undefined;
     const collector = new ResultCollector({
+      streamed,
       core,
       query: message,
       queryFor: (name) => query.direct ? copyFor(message, name) : message,
@@ -357,11 +362,14 @@ export class Queries {
       });
     }
     // If no live member matches, nothing is sent.
-    if (
-      collector.begin({ ...targets, asked: targets.asked.filter(isCounted) })
-    ) {
-      this.#send(query);
-    }
+    const asked = targets.asked.filter(isCounted);
+    if (!collector.begin({ ...targets, asked })) return operation;
+    const awaited = collector.awaitedNames();
+    streamed?.start(awaited.filter((name) => name !== core.name));
+    const isOwnCopy = query.isStreamed && awaited.includes(core.name);
+    this.#send(
+      isOwnCopy ? { ...query, message: copyFor(message, core.name) } : query,
+    );
     return operation;
   }
 
@@ -401,10 +409,8 @@ export class Queries {
    */
   #send({ message, gossiped, broadcast, direct }: StartedQuery): void {
     this.#core.queues.putQuery(broadcast, "own", gossiped);
-    if (direct !== undefined) {
-      this.#arrived.handle(gossiped, undefined);
-      direct.start();
-    }
+    if (gossiped !== message) this.#arrived.handle(gossiped, undefined);
+    direct?.start();
     this.#arrived.handle(message, undefined);
   }
 }

@@ -59,6 +59,13 @@ import {
 import type { SerfCore } from "../core.ts";
 import type { QueryReply } from "../output.ts";
 import type { TargetMembers } from "./target_members.ts";
+import type { StreamedCopies } from "./file_query.ts";
+import {
+  excluder,
+  needsLease,
+  SILENT_RESULT,
+  silentResult,
+} from "./missing_result.ts";
 import type { Fetch, OutputFetcher } from "./output_fetcher.ts";
 import { SPARE_REPLIES } from "./running_query.ts";
 
@@ -85,7 +92,6 @@ const RETRANSMISSION_REQUEST_ID = 0x8000_0000;
 const QUIET_MS = 2_000;
 export const FINAL_COLLECTION_MS_MAX = 30_000;
 const RETURN_MS = 60_000;
-const SILENT_RESULT = bareResult("no-answer", "it has not confirmed the query");
 
 export interface CollectorOptions {
   readonly core: SerfCore;
@@ -95,6 +101,8 @@ export interface CollectorOptions {
   /** How long to wait for members that do not report a running handler, ms. */
   readonly responseTimeoutMs: number;
   readonly fetcher: OutputFetcher;
+  /** Present if the query travels over streams, and so fits into no retransmission request. */
+  readonly streamed?: StreamedCopies | undefined;
   /** The query to embed in a retransmission request to this member. */
   queryFor(name: string): QueryMessage;
   /** Whether this member's current status matches the query's status filter. */
@@ -129,6 +137,8 @@ interface Awaited {
   leasedUntilMs: number;
   /** Whether it has reported its progress. */
   hasReported?: true;
+  /** Whether it has reported that a handler has begun. */
+  hasBegun?: true;
   /** When it got its first lease, ms. */
   firstLeaseMs?: number;
   /**
@@ -159,8 +169,8 @@ export class ResultCollector {
   #askedMax = 0;
   #fetchedBytes = 0;
   #isRequesting = false;
-  /** The encoded `SILENT_RESULT`, which thousands of members may get at once. */
-  #silentPayload: Uint8Array | undefined;
+  /** The encoded `SILENT_RESULT` by `hasBegun`. Thousands of members may get it at once. */
+  readonly #silentPayloads = new Map<boolean | undefined, Uint8Array>();
 
   constructor(options: CollectorOptions) {
     const { core, timeoutMs } = options;
@@ -194,12 +204,22 @@ export class ResultCollector {
       return [this.#add(name), absence] as const;
     });
     const isSent = absences.some(([, absence]) => absence === undefined);
+    const isLeftOut = excluder(this.#options.query);
     for (const [member, absence] of absences) {
       if (absence === undefined) continue;
-      this.#conclude(member, isSent ? absence : { ...absence, isUnsent: true });
+      this.#conclude(member, {
+        ...absence,
+        ...(!isSent && { isUnsent: true }),
+        ...((!isSent || isLeftOut(member.name)) && { hasBegun: false }),
+      });
     }
     if (!isSent) this.#options.onComplete();
     return isSent;
+  }
+
+  /** The members whose results are missing. */
+  awaitedNames(): string[] {
+    return [...this.#awaited.keys()];
   }
 
   /**
@@ -349,6 +369,7 @@ export class ResultCollector {
       }
       member.tries = 0;
       member.hasReported = true;
+      if (report.hasBegun) member.hasBegun = true;
       this.#pause(member);
     }
   }
@@ -396,7 +417,11 @@ export class ResultCollector {
       tries === 0 && kind === "received";
     const isAbsent = this.#noteAbsence(member) !== undefined;
     const mayHaveBegun = isActive || member.firstLeaseMs !== undefined;
+    const copy = kind === "silent"
+      ? this.#options.streamed?.copyOf(name)?.kind
+      : undefined;
     const isGivenUp = isAbsent && !(mayHaveBegun && this.#mayReturn(name)) ||
+      copy === "unreachable" ||
       !isActive && isDoneRetrying && this.#hasResponseTimedOut;
     // While results keep arriving, this result may be in the same queue. A retransmission request
     // would duplicate it.
@@ -406,6 +431,10 @@ export class ResultCollector {
       this.#inFlight.has(member) && tries >= QUICK_TRIES;
     if (isGivenUp && nowMs >= leasedUntilMs) {
       this.#conclude(member, this.#substitute(member));
+    } else if (copy !== undefined) {
+      // A member that has its copy repeats its lease request by itself.
+      if (copy === "sent" || copy === "broken") member.tries++;
+      member.timer.set(nowMs + this.#retryMs);
     } else if (kind === "foreign" || kind === "fetching" || backsOff) {
       this.#pause(member);
     } else this.#enqueue(member);
@@ -525,7 +554,10 @@ export class ResultCollector {
     }
     switch (phase.kind) {
       case "silent":
-        return SILENT_RESULT;
+        return silentResult(
+          this.#options.query,
+          this.#options.streamed?.copyOf(member.name),
+        );
       case "received":
         // A lease request may have come through a relay, while nothing else gets through.
         return bareResult(
@@ -545,6 +577,19 @@ export class ResultCollector {
     }
   }
 
+  /** Whether a handler has begun; `undefined` if the state tells that, or nothing does. */
+  #hasBegun(member: Awaited, { state }: WholeResult): boolean | undefined {
+    if (state !== "no-answer" && state !== "unknown") return undefined;
+    if (member.hasBegun) return true;
+    if (member.phase.kind !== "silent") return undefined;
+    // A silent member has had no lease, and gets none after its result.
+    const { query, streamed } = this.#options;
+    const copy = streamed?.copyOf(member.name)?.kind;
+    const cannotRun = copy === "queued" || copy === "unreachable" ||
+      needsLease(this.#core, query, member.name);
+    return cannotRun ? false : undefined;
+  }
+
   #conclude(member: Awaited, result: WholeResult): void {
     const { name, phase, timer } = member;
     timer.close();
@@ -553,9 +598,16 @@ export class ResultCollector {
     this.#awaited.delete(name);
     if (phase.kind === "fetching") this.#options.fetcher.close(phase.fetch);
     const isAlone = this.#options.core.memberTable.aliveCount === 1;
-    const payload = result === SILENT_RESULT && !isAlone
-      ? this.#silentPayload ??= encodeResult(result)
-      : encodeResult(isAlone ? { ...result, isAlone } : result);
+    const hasBegun = this.#hasBegun(member, result);
+    this.#options.streamed?.cancel(name);
+    const isShared = result === SILENT_RESULT && !isAlone;
+    const payload = isShared && this.#silentPayloads.get(hasBegun) ||
+      encodeResult({
+        ...result,
+        ...(isAlone && { isAlone }),
+        ...(hasBegun !== undefined && { hasBegun }),
+      });
+    if (isShared) this.#silentPayloads.set(hasBegun, payload);
     this.#options.reply({ kind: "response", from: name, payload });
   }
 }

@@ -86,6 +86,8 @@ export interface Outcome {
  * @internal
  */
 export interface Handling {
+  /** Whether one of them has begun, and is not only queued. */
+  readonly hasBegun?: boolean;
   /**
    * The outcome if the query ends now. No handler may begin after this call.
    *
@@ -255,7 +257,15 @@ export class ResultStore {
     const { progress, result } = entry;
     if (result === undefined) {
       const isRunning = progress !== "received";
-      send({ index: 0, chunk: EMPTY_BYTES, isRunning });
+      const hasBegun = typeof progress === "string"
+        ? isRunning
+        : progress.hasBegun;
+      send({
+        index: 0,
+        chunk: EMPTY_BYTES,
+        isRunning,
+        ...(hasBegun && { hasBegun }),
+      });
       return undefined;
     }
     for (const index of chunks.slice(0, CHUNKS_AT_ONCE_MAX)) {

@@ -34,7 +34,14 @@ export interface OutboundRequest {
   answered(stream: Stream, message: StreamMessage): void;
   /** Called when the stream has ended without an answer. */
   failed(stream: Stream, why: string): void;
+  /** For a request that has no answer: called instead of `failed` if the peer closes the stream. */
+  closed?(): void;
 }
+
+/** Called when the stream of a user message has ended. */
+export type SendListener = (
+  failure: { readonly isDialed: boolean; readonly why: string } | undefined,
+) => void;
 
 /**
  * Called when the peer or the network ends a stream that was kept open.

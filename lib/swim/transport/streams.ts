@@ -54,6 +54,7 @@ import type {
   KeptOpenListener,
   Opener,
   OutboundRequest,
+  SendListener,
   Stream,
 } from "./stream.ts";
 
@@ -72,8 +73,8 @@ export interface StreamsHost {
    * @returns whether we keep it open
    */
   onKeepOpen(stream: Stream, ping: Ping): boolean;
-  /** Whether to accept a message whose sender has not named its cluster. */
-  acceptsUnmarked(message: UserMessage): boolean;
+  /** Whether to accept a message that has no cluster mark, or ours. */
+  accepts(message: UserMessage): boolean;
   /** Called when a peer starts a push/pull. It must answer and end the stream. */
   onState(stream: Stream, state: PushPull, from: string): void;
 }
@@ -128,6 +129,22 @@ export class Streams {
         if (isDialed && this.#core.nowMs < endMs) listeners.onClosed?.();
       },
     }, endMs);
+  }
+
+  /** Sends a user message over a new stream. The peer closes the stream when it has read it. */
+  send(target: NamedAddress, body: Uint8Array, onEnd: SendListener): void {
+    const { config, nowMs } = this.#core;
+    this.open({
+      target,
+      begin: (stream) => this.write(stream, { kind: "user", body }),
+      answered: (stream, message) =>
+        this.fail(
+          stream,
+          message.kind === "error" ? message.text : "unexpected answer",
+        ),
+      closed: () => onEnd(undefined),
+      failed: ({ isDialed }, why) => onEnd({ isDialed, why }),
+    }, nowMs + config.profile.streamTimeoutMs);
   }
 
   /** Keeps a stream open without a deadline, as a watch connection, until either side ends it. */
@@ -282,6 +299,11 @@ export class Streams {
       this.#keptOpenEnded(stream, false);
       return;
     }
+    if (stream.outbound?.closed !== undefined) {
+      this.end(stream);
+      stream.outbound.closed();
+      return;
+    }
     if (stream.outbound !== undefined) {
       const { name = "", address } = stream.outbound.target;
       const other = name === "" ? address : "";
@@ -378,8 +400,10 @@ export class Streams {
         this.#host.onState(stream, message, from);
         return;
       case "user": {
-        const { body } = message;
-        if (body.length > 0 && this.#host.acceptsUnmarked(message)) {
+        const { body, clusterMark } = message;
+        if (core.isOtherCluster(clusterMark)) {
+          this.refuse("WARN", `Got a message of another cluster from=${from}`);
+        } else if (body.length > 0 && this.#host.accepts(message)) {
           core.emit({ kind: "hostMessage", body, from });
         }
         break;
@@ -438,7 +462,8 @@ export class Streams {
   write(stream: Stream, message: StreamMessage): void {
     // The mark stops a node of another cluster, with the same name and address, from answering.
     const { clusterMark } = this.#core.host;
-    const isMarked = message.kind === "ping" && clusterMark !== undefined;
+    const isMarked = (message.kind === "ping" || message.kind === "user") &&
+      clusterMark !== undefined;
     const body = encodeStreamMessage(
       isMarked ? { ...message, clusterMark } : message,
     );

@@ -108,7 +108,10 @@ testVirtual(
     const first = cluster.at("op").spawn("rollout", "deploy", "v2", WEB);
     await cluster.until("v2 has begun", () => fleet.log.length > 0);
     const { stdout } = await fleet.rollout("n0", "deploy", "v3", WEB);
-    assert.match(stdout, /busy with rollout \w+ of deploy\. Wait until it has/);
+    assert.match(
+      stdout,
+      /The cluster is busy with rollout \w+ of deploy\. Wait until it has/,
+    );
     assert.match(
       stdout,
       /To stop a bad release, run 'serf rollout -abort deploy'/,

@@ -80,7 +80,7 @@ export class ResultCluster {
   /** The first member asks, and the cluster runs until it is done. */
   ask(
     params: Partial<QueryParams> = {},
-  ): { results: MemberResult[]; ms: number } {
+  ): { results: MemberResult[]; list: ResultList; ms: number } {
     const { sim } = this;
     const originator = sim.node(0);
     const list = new ResultList();
@@ -98,7 +98,7 @@ export class ResultCluster {
     assert.ok(sim.runUntil(beganMs + 600_000, () => isDone));
     sim.observers.pop();
     assert.equal(list.waiting.size, 0);
-    return { results: list.sorted(), ms: sim.nowMs - beganMs };
+    return { results: list.sorted(), list, ms: sim.nowMs - beganMs };
   }
 
   #handle(node: SimNode, query: QueryEvent): void {
