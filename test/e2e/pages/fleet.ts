@@ -27,7 +27,8 @@ export const FLEET: Readonly<Record<string, Page>> = {
       "serf query -results -format=json": { first: knows(2, "worker=yes") },
       "cat > /etc/cron.d/cleanup": {
         last: `${NIGHT} && cat mail /var/log/cleanup.log && test ! -s mail &&
-          serf rollout -status cleanup | grep web2`,
+          serf rollout -status cleanup | grep web2 &&
+          echo app | run-job -format=json | jq -e '.results[0].began == "yes"'`,
       },
       "serf drain -reason": { first: SLOW_JOB },
       "serf query -results -node=web1": { last: "test -e /var/lib/serf/ended" },
@@ -51,7 +52,7 @@ export const FLEET: Readonly<Record<string, Page>> = {
         "lb",
         `${
           knows(3, "drain=yes")
-        } && ! run-job app 2> said && grep 'No worker' said`,
+        } && ! run-job < /dev/null 2> said && grep 'No worker' said`,
       ),
     ],
   },
