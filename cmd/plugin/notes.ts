@@ -16,7 +16,8 @@ import {
 import type { RpcPlugin } from "../../lib/rpc/protocol.ts";
 import { pasteable } from "../cli/pasted.ts";
 import type { Terminal } from "../cli/terminal.ts";
-import { reasonOf, wrappedLines } from "./status.ts";
+import { reasonOf } from "../../lib/parts/plugins/findings.ts";
+import { wrappedLines } from "./status.ts";
 import { SHOW } from "../../lib/parts/plugins/show_command.ts";
 
 interface Notes {
@@ -33,8 +34,8 @@ const SAMPLE = /^($| )/;
 const SHORT_SETUP_LINES = 8;
 
 /**
- * Renders the notes. A pipe gets all of them, and a terminal only those that need attention. A status
- * with an error (`withOneStep`) has the reason and the step, so only other findings follow it.
+ * Renders the notes. A pipe gets all of them, and a terminal only those that need attention. There,
+ * a status with an error (`withOneStep`) has the reason and the step, so only other problems follow it.
  *
  * @param status the first status of the plug-in, if an agent runs it
  */
@@ -43,10 +44,12 @@ export async function notesText(
   { isTerminal, columns }: Terminal,
   status?: RpcPlugin,
 ): Promise<string> {
-  if (status?.error) {
-    const { step, text } = status.error;
+  if (isTerminal && status?.error) {
+    const { error } = status;
+    const { step, text } = error;
+    if (findings.some(({ causesAll }) => causesAll)) return "";
     const others = findings
-      .filter((each) => isNotable(each) && !isBlocking(each))
+      .filter((each) => isNotable(each) && !repeats(each, error))
       .flatMap((finding) => findingLines(finding, columns));
     // The agent does not recognize every refusal, such as systemd's, as a missing permission.
     const forRoot = step === undefined
@@ -84,11 +87,13 @@ export async function withOneStep(
 ): Promise<RpcPlugin> {
   const { error } = status;
   if (error === null) return status;
-  const reason = reasonOf(error);
+  const cause = findings.find(({ causesAll }) => causesAll);
+  const reason = cause?.text ?? reasonOf(error);
   const replaced = (step: string): RpcPlugin => ({
     ...status,
     error: { ...error, text: `${reason}. ${step}`, step },
   });
+  if (cause?.advice) return { ...replaced(cause.advice), warnings: [] };
   if (error.step?.includes(listingStep(""))) {
     const lines = await missingRootLines(rootLines);
     const socket = await missingSocketStep();
@@ -107,8 +112,15 @@ export async function withOneStep(
   return advice === undefined ? status : replaced(advice);
 }
 
-function isBlocking(finding: InspectionFinding): boolean {
-  return !finding.isGood && (finding.blocks ?? isSolvedByInstructions(finding));
+/** Whether a finding is about the same problem as the error. */
+function repeats(
+  finding: InspectionFinding,
+  error: NonNullable<RpcPlugin["error"]>,
+): boolean {
+  const { isGood, text, asError = text } = finding;
+  const reason = reasonOf(error);
+  return !isGood && (asError.includes(reason) ||
+    isSolvedByInstructions(finding) && error.step?.includes(SHOW) === true);
 }
 
 function isSolvedByInstructions(

@@ -132,8 +132,8 @@ export class AgentAccess implements AccessControl, RpcAccess {
     const { tokensFile } = settings;
     let entries: readonly TokenEntry[] = [];
     if (tokensFile !== "") {
-      const { readTokensFile } = await import("./access_file.ts");
-      entries = await readTokensFile(tokensFile);
+      const { readAgentTokens } = await import("./access_file.ts");
+      entries = await readAgentTokens(tokensFile);
       const { TokenRegistry } = await import("./token_registry.ts");
       this.#registry ??= new TokenRegistry(wallMs);
     }

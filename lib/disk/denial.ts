@@ -2,7 +2,7 @@
  * Explains "permission denied": for which user, and who owns the path with which mode. The reader is
  * often root, while the agent is not, so the bare words look wrong to them.
  *
- * HashiCorp's messages must keep their words, and get the explanation on a line of its own.
+ * HashiCorp's messages must keep their words in a pipe: see `withoutDenial` in `kit/wording.ts`.
  */
 
 import {
@@ -10,6 +10,8 @@ import {
   systemErrorText,
   usingFile,
 } from "../system/system_error.ts";
+import { inlineCommand, shellWord } from "../kit/shell_words.ts";
+import { denialDetail, ownerText } from "../kit/wording.ts";
 import { directoryOf } from "./paths.ts";
 
 /** Whether the error, or one of its causes, is "permission denied". */
@@ -27,17 +29,45 @@ export function isDenial(error: unknown): boolean {
  */
 export function denialText(path: string, error: unknown): string | undefined {
   if (!isDenial(error) || Deno.build.os === "windows") return undefined;
-  const user = `for ${ownUser()}`;
+  const found = nearestVisible(path);
+  if (found === undefined) return `for ${ownUser()}`;
+  const { at, info: { uid, gid, mode }, isMissing } = found;
+  const owner = `${userName(uid)}:${groupName(gid) ?? gid}`;
+  const bits = ((mode ?? 0) & 0o7777).toString(8).padStart(4, "0");
+  const missing = isMissing ? `${path} does not exist, and ` : "";
+  return denialDetail(ownUser(), missing + ownerText(at, owner, bits));
+}
+
+/** The path itself, or else the nearest directory above it that this user can see. */
+export function nearestVisible(
+  path: string,
+): { at: string; info: Deno.FileInfo; isMissing: boolean } | undefined {
+  let isMissing = false;
   for (let at = path;; at = directoryOf(at)) {
     try {
-      const { uid, gid, mode } = Deno.statSync(at);
-      const owner = `${userName(uid)}:${groupName(gid) ?? gid}`;
-      const bits = ((mode ?? 0) & 0o7777).toString(8).padStart(4, "0");
-      return `${user}: ${at} has the owner ${owner} and the mode ${bits}`;
-    } catch {
-      if (directoryOf(at) === at) return user;
+      return { at, info: Deno.statSync(at), isMissing };
+    } catch (error) {
+      isMissing = error instanceof Deno.errors.NotFound;
+      if (directoryOf(at) === at) return undefined;
     }
   }
+}
+
+/**
+ * The quoted command that lets this user's group read a file, or enter the directory that hides it.
+ *
+ * @returns `undefined` if another group would lose its access by that
+ */
+export function sharingCommand(path: string): string | undefined {
+  const found = nearestVisible(path);
+  if (found === undefined || found.isMissing) return undefined;
+  const { at, info: { gid, mode } } = found;
+  const isOwn = gid === Deno.gid();
+  if (!isOwn && gid !== 0 && ((mode ?? 0) & 0o070) !== 0) return undefined;
+  const word = shellWord(at);
+  const group = groupName(Deno.gid()) ?? Deno.gid();
+  const chmod = `chmod g+${at === path ? "r" : "x"} ${word}`;
+  return inlineCommand(isOwn ? chmod : `chgrp ${group} ${word} && ${chmod}`);
 }
 
 /** The system's text for an error at a path, with `denialText` if that applies. */
@@ -52,7 +82,8 @@ export function withDenial(text: string, path: string, error: unknown): string {
 }
 
 /**
- * Creates, replaces or removes a file, like `usingFile`. A denial describes its directory.
+ * Creates, replaces or removes a file for a command, like `usingFile`. A denial describes its
+ * directory, and says what to do.
  *
  * @throws {Error} of the class `Failure`
  */
@@ -63,15 +94,10 @@ export async function changingFile<Result>(
     return await usingFile(operation, path, work, Failure);
   } catch (thrown) {
     const error = thrown as Error;
-    error.message = withDenial(error.message, directoryOf(path), error.cause);
+    const denial = denialText(directoryOf(path), error.cause);
+    if (denial) error.message += ` ${denial}. Run the command as root`;
     throw error;
   }
-}
-
-/** A line to append to one of HashiCorp's messages; empty for any other error. */
-export function denialLine(path: string, error: unknown): string {
-  const denial = denialText(path, error);
-  return denial === undefined ? "" : `\n    Denied ${denial}`;
 }
 
 function ownUser(): string {

@@ -332,12 +332,12 @@ Deno.test("the inspection of a pool asks only for tags that its members lack", a
   assert.match(await adviceFor({ ...WEB, slot }), /no key moves/);
 });
 
-Deno.test("an error is followed only by the findings that the status cannot have", async () => {
+Deno.test("on a terminal, an error is followed only by other problems; a pipe gets everything", async () => {
   const notes = {
     kind: await loadKind("haproxy"),
     findings: [
       { isGood: true, text: "it is installed" },
-      { isGood: false, text: "no socket", advice: "Add one", blocks: true },
+      { isGood: false, text: "no socket", advice: "Add one" },
       { isGood: false, text: "not included" },
       { isGood: false, text: "no retries", advice: "Add them" },
     ],
@@ -346,10 +346,20 @@ Deno.test("an error is followed only by the findings that the status cannot have
   };
   const error = { text: "no socket. Start it", step: "Start it", since: "T" };
   const status = { ...IN_STEP, in_step: false, last_change: null, error };
+  const terminal = { isTerminal: true, columns: 80 } as FakeTerminal;
   assert.equal(
-    await notesText(notes, new FakeTerminal(), status),
-    "!!  no retries\n    Add them\n",
+    await notesText(notes, terminal, status),
+    "!!  not included\n!!  no retries\n    Add them\n",
   );
+  const step = "Do as `serf plugin show haproxy` says";
+  const unread = { text: `unread. ${step}`, step, since: "T" };
+  assert.equal(
+    await notesText(notes, terminal, { ...status, error: unread }),
+    "!!  no socket\n    Add one\n!!  no retries\n    Add them\n",
+  );
+  const piped = await notesText(notes, new FakeTerminal(), status);
+  assert.equal(piped, await notesText(notes, new FakeTerminal(), IN_STEP));
+  assert.match(piped, /it is installed[^]*no socket[^]*Add a backend\n$/);
   assert.match(
     statusText([status]),
     /error +no socket\n +since T\n +next +Start it\n$/,

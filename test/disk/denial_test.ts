@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { denialLine, denialText, withDenial } from "../../lib/disk/denial.ts";
+import { denialText, withDenial } from "../../lib/disk/denial.ts";
+import { withoutDenial } from "../../lib/kit/wording.ts";
 import { tempFolder } from "../tools/folder.ts";
 
 function systemError(code: string): Error {
@@ -21,12 +22,18 @@ Deno.test(
       text("file"),
       /^for the user \S+: \S+\/file has the owner \S+:\S+ and the mode 0604$/,
     );
-    assert.ok(text("a/b").includes(`: ${folder.path} has the owner`));
+    assert.ok(
+      text("a/b").includes(
+        `/a/b does not exist, and ${folder.path} has the owner`,
+      ),
+    );
+    for (const name of ["file", "a/b"]) {
+      assert.equal(withoutDenial(`denied ${text(name)}\nhint`), "denied\nhint");
+    }
     assert.match(text("a/b"), /0750$/);
   },
 );
 
 Deno.test("other errors than a denial get no explanation", () => {
   assert.equal(withDenial("text", "/", systemError("EROFS")), "text");
-  assert.equal(denialLine("/", systemError("ENOENT")), "");
 });

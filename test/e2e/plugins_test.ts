@@ -184,9 +184,10 @@ testCluster(
     };
     await cluster.eventually("the reason is told", async () => {
       const text = (await status())[0]?.error?.text;
-      return /closed\/servers: permission denied for the user .*\. Set /.test(
-        text ?? "",
-      ) ||
+      return /closed\/servers: permission denied for the user .*, set "file" /
+        .test(
+          text ?? "",
+        ) ||
         text;
     });
     assert.equal(read(file), "old");

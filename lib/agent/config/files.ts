@@ -26,7 +26,7 @@ import { LOCAL_CONFIG } from "./local_config.ts";
 import type { SettingsLayer } from "./table.ts";
 import type { DirectoryListing } from "./unread_files.ts";
 import { decodingErrorText } from "../../kit/wording.ts";
-import { denialLine } from "../../disk/denial.ts";
+import { withDenial } from "../../disk/denial.ts";
 
 /**
  * Matches the lock files of Emacs (`.#x`) and the metadata files of macOS
@@ -203,10 +203,8 @@ function failure(path: string, error: unknown): ConfigFile {
     layer: { origin: path },
     isUnreadable: true,
     error: new ConfigError(
-      `Error reading '${path}': ${reason}${denialLine(path, error)}`,
-      {
-        cause: error,
-      },
+      `Error reading '${path}': ${withDenial(reason, path, error)}`,
+      { cause: error },
     ),
   };
 }

@@ -24,7 +24,7 @@ import {
   type SettingsLayer,
 } from "./table.ts";
 import { NO_EXPLICIT_IP } from "../../kit/wording.ts";
-import { denialLine } from "../../disk/denial.ts";
+import { denialText } from "../../disk/denial.ts";
 
 export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
   const merged: Record<string, unknown> = { ...DEFAULT_SETTINGS };
@@ -222,10 +222,11 @@ export function explainError(
   if (setting === undefined) return error.message;
   const given = layersWith(setting.name, layers);
   const path = pathOf(setting.takes, given.at(-1)?.[setting.name]);
-  const denial = path ? denialLine(path, error) : "";
+  const denial = path && denialText(path, error);
   // The readers of some files add it themselves, for the errors of a reload.
-  const message = error.message +
-    (error.message.endsWith(denial) ? "" : denial);
+  const message = !denial || error.message.includes(denial)
+    ? error.message
+    : `${error.message} ${denial}`;
   const locations = given.flatMap((layer) => {
     const { origin, lines, itemLines, [setting.name]: value } = layer;
     const lacksItem = item !== undefined && Array.isArray(value) &&

@@ -104,18 +104,31 @@ export function lastingDown<T extends { readonly returning?: boolean }>(
   return down.filter(({ returning }) => !returning);
 }
 
+/** The text of an error without its step. */
+export function reasonOf(
+  { text, step }: { readonly text: string; readonly step?: string | undefined },
+): string {
+  return step ? text.slice(0, -step.length).replace(/[.:]?\s*$/, "") : text;
+}
+
 /**
  * The state of a plug-in for clients of its own agent, with the text of its error. A plug-in that
  * is only applying a change is no problem: if that hangs, it gets an error.
+ *
+ * @param options.isBrief leaves out the step, and what happens next
  */
-export function pluginState(status: RpcPlugin): Omit<PluginFinding, "plugin"> {
+export function pluginState(
+  status: RpcPlugin,
+  { isBrief = false } = {},
+): Omit<PluginFinding, "plugin"> {
   const { in_step: isInSync, held, error, warnings: [warning] = [] } = status;
   const { level, text } = worstFinding(status) ?? {};
   const hasWorse = status.awaits_reload && level === "fail";
   if (!isInSync && error !== null && held?.by !== "cold" && !hasWorse) {
-    const text = error.text.replace(/\s*\n\s*/g, " ");
+    const shown = isBrief ? reasonOf(error) : error.text;
+    const text = shown.replace(/\s*\n\s*/g, " ");
     const level = status.awaits_reload ? "warn" : "fail";
-    if (error.next === undefined) return { level, text };
+    if (isBrief || error.next === undefined) return { level, text };
     return { level, text: `${text.replace(/\.$/, "")}. ${error.next}` };
   }
   if (level !== undefined && text !== undefined) return { level, text };

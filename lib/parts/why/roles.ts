@@ -147,7 +147,10 @@ function withBalancers(
       each.servers?.up === 0 && each.servers.down.length > 0
     );
   const behind = balancers.filter(({ error }) => error !== null)
-    .map(({ name }) => `but plug-in ${name} is not in step`);
+    .map(({ name }) => name);
+  const subject = behind.length === 1
+    ? `plug-in ${behind[0]} is`
+    : `plug-ins ${listed(behind)} are`;
   return {
     ...summary,
     // Who gets traffic from that load balancer is unknown.
@@ -157,7 +160,9 @@ function withBalancers(
       isMissed ? "fail" : "ok",
       behind.length > 0 ? "note" : "ok",
     ]),
-    details: [...details, ...behind],
+    details: behind.length === 0
+      ? details
+      : [...details, `but ${subject} not in step`],
   };
 }
 
@@ -189,8 +194,15 @@ function rolesIn(
   return roles;
 }
 
-/** The `roles` check of `serf doctor`. It has a line for each role whose level is not `ok`. */
-export function rolesCheck(roles: readonly RoleSummary[]): Check {
+/**
+ * The `roles` check of `serf doctor`. It has a line for each role whose level is not `ok`.
+ *
+ * @param hasFailedPlugin whether a note may be about a plug-in, which nobody intends
+ */
+export function rolesCheck(
+  roles: readonly RoleSummary[],
+  hasFailedPlugin = false,
+): Check {
   const unhealthy = roles.filter(({ level }) => level !== "ok");
   const problem = (level: SummaryLevel, advice: string): DoctorProblem => [
     unhealthy[0]?.level === level,
@@ -211,6 +223,11 @@ export function rolesCheck(roles: readonly RoleSummary[]): Check {
     listed(roles.map(roleText), "\n"),
     problem("fail", (isOnlyDamped ? wait : repair) + why),
     problem("warn", (isOnlyDamped ? wait : "") + why),
-    problem("note", `Nothing to do, if that is intended. ${why}`),
+    problem(
+      "note",
+      hasFailedPlugin
+        ? "Repair the plug-ins first."
+        : `Nothing to do, if that is intended. ${why}`,
+    ),
   );
 }

@@ -314,7 +314,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   notInStep: {
     says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,
     advice:
-      "Its program may use an outdated list. `serf plugin status` there names the cause, such as a stopped program or a full disk.",
+      "Its program may use an outdated list. `serf plugin status` there says what to do.",
   },
   noPort: {
     says: (who) => `${who} gets no traffic: it has no port in its tags`,

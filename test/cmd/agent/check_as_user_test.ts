@@ -25,8 +25,8 @@ Deno.test("-check -user has the permissions of the user, and of the group", {
   assert.ok(
     refused.stdout.startsWith(
       "==> Failed to setup the Serf agent: Failed to read tokens file: " +
-        `open ${tokens}: permission denied\n` +
-        `    Denied for the user ${USER}: ${tokens} has the owner root:root and the mode 0600\n`,
+        `open ${tokens}: permission denied ` +
+        `for the user ${USER}: ${tokens} has the owner root:root and the mode 0600\n`,
     ),
     refused.stdout,
   );

@@ -455,5 +455,5 @@ Deno.test("a plug-in that fails does not hide the warning of another", () => {
   const found = examine({ ...HEALTHY, plugins }).checks.find(({ name }) =>
     name === "plugins"
   );
-  assert.deepEqual([found?.level, found?.text], ["fail", "b: down; a: odd"]);
+  assert.deepEqual([found?.level, found?.text], ["fail", "b: down\na: odd"]);
 });

@@ -6,7 +6,7 @@ import { writeAdvice } from "./access_advice.ts";
 import type { Plugin } from "../plugin.ts";
 import { cannotWriteText } from "../findings.ts";
 import { pathErrorText } from "../../../disk/denial.ts";
-import { directoryOf } from "../../../disk/paths.ts";
+import { targetDirectory } from "./target_file.ts";
 
 /** Returns a warning if neither the agent nor root would write the file. */
 export async function writeWarning(
@@ -23,7 +23,7 @@ export async function writeWarning(
     // The directory may be created later.
     if (error instanceof Deno.errors.NotFound) return undefined;
     const text = `${cannotWriteText(name)}${plugin.file}: ` +
-      pathErrorText(directoryOf(plugin.file), error);
+      pathErrorText(await targetDirectory(plugin.file), error);
     if (!isOnlyWritable(error)) return text;
     const advice = await writeAdvice(plugin, error);
     return advice && `${text}. ${advice}`;

@@ -100,6 +100,11 @@ export function listingStep(line: string): string {
   return lineEditText("add to", ROOT_COMMANDS, line);
 }
 
+/** Describes a line of the allowlist without its arguments, which may be secret. */
+export function hiddenLine(line: string): string {
+  return `the plug-in's command for ${line.split(" ")[0]}`;
+}
+
 export interface RootResult {
   /** The exit status; `undefined` if root refused the command or could not be reached. */
   readonly code: number | undefined;

@@ -18,12 +18,14 @@ import {
 import { BackgroundJobs, EVICTION_TEXT } from "../../../process/program_io.ts";
 import { warnOfChild } from "../../../platform/children.ts";
 import {
+  hiddenLine,
   KILLED,
   listingStep,
   missingRootSteps,
   rootLine,
   runAsRoot,
 } from "./as_root.ts";
+import { shebangProblem } from "../../handlers/script_problems.ts";
 import { PluginError } from "../plugin.ts";
 import { exitStatusText, patternOf } from "../../../kit/wording.ts";
 import { isDenial, withDenial } from "../../../disk/denial.ts";
@@ -68,6 +70,8 @@ export interface CommandResult {
   readonly isCut?: true;
   /** The end of `output` that says how to let root run the command. */
   readonly step?: string | undefined;
+  /** The line for root's allowlist, which `step` only describes. */
+  readonly rootLine?: string | undefined;
 }
 
 /**
@@ -83,11 +87,11 @@ export async function runCommand(
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<string> {
-  const { code, output, step } = await tryCommand(command, options);
+  const { code, output, step, rootLine } = await tryCommand(command, options);
   if (code === 0) return output;
   throw new PluginError(
     `${command[0]}: ${exitStatusText(code)}` + (output && `: ${output}`),
-    { mayQuote: output !== "", step },
+    { mayQuote: output !== "", step, rootLine },
   );
 }
 
@@ -129,7 +133,11 @@ export async function tryCommand(
   if (root.code !== undefined) return endOf(root.code, root.output, root.isCut);
   const advice = root.output ? "" : await rootAdvice(command, end.output);
   const output = `${end.output}\n${root.output || advice}`.trim();
-  return { ...end, output, ...(advice !== "" && { step: advice }) };
+  return {
+    ...end,
+    output,
+    ...(advice !== "" && { step: advice, rootLine: rootLine(command) }),
+  };
 }
 
 /**
@@ -142,7 +150,7 @@ async function rootAdvice(
 ): Promise<string> {
   const line = rootLine(command);
   if (line === undefined || !PERMISSION_ERROR.test(output)) return "";
-  const shown = `the plug-in's command for ${command[0]}`;
+  const shown = hiddenLine(line);
   const steps = await missingRootSteps(line, shown) ?? listingStep(shown);
   return `Root has not run it. To allow that, ${steps}`;
 }
@@ -190,7 +198,9 @@ async function runAsAgent(
     leftovers,
     onEvicted: () => warnOfChild(`Command ${line.path}: ${EVICTION_TEXT}`),
   });
-  if (end.kind === "notStarted") throw startError(line, end.error);
+  if (end.kind === "notStarted") {
+    throw await withScriptProblem(startError(line, end.error), command);
+  }
   const errors = errorOutput === undefined ? "" : utf8Text(errorOutput).trim();
   const text = `${errors}\n${utf8Text(output)}`.trim();
   if ("code" in end) return endOf(end.code, text, isCut);
@@ -219,6 +229,18 @@ export function startProgram(command: readonly string[]): Program {
   } catch (error) {
     throw startError(line, error as ProgramStartError);
   }
+}
+
+/** Corrects "no such program" for a script that exists, but whose `#!` line names no program. */
+export async function withScriptProblem(
+  error: PluginError,
+  [path = ""]: readonly string[],
+): Promise<PluginError> {
+  const { cause } = error;
+  const problem = cause instanceof Deno.errors.NotFound && path.includes("/")
+    ? await shebangProblem(path).catch(() => undefined)
+    : undefined;
+  return problem === undefined ? error : new PluginError(problem, { cause });
 }
 
 function lineOf(command: readonly string[]): CommandLine {

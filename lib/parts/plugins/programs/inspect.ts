@@ -3,7 +3,8 @@
 import { readForeignFile } from "../../../disk/read_user_file.ts";
 import { pathIn } from "../../../disk/paths.ts";
 import { captureCommand } from "./command.ts";
-import type { InspectionFinding } from "../plugin.ts";
+import { reasonOf } from "../findings.ts";
+import type { InspectionFinding, PluginError } from "../plugin.ts";
 
 /**
  * Checks that a program is installed.
@@ -22,12 +23,8 @@ export async function programFinding(
     return { isGood: true, text: line === "" ? program : line };
   } catch (error) {
     const advice = `Install it; Debian has it in ${debian}`;
-    return {
-      isGood: false,
-      text: (error as Error).message,
-      advice,
-      blocks: true,
-    };
+    const { message: text, step } = error as PluginError;
+    return { isGood: false, text: reasonOf({ text, step }), advice };
   }
 }
 

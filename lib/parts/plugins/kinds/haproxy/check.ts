@@ -18,9 +18,12 @@ export async function checkConfiguration(
   const { program, before, after, env } = configContext.check;
   const files = [...before, candidate, ...after];
   const command = [...program, "-c", ...files.flatMap((path) => ["-f", path])];
-  const { code, output } = await captureCommand(command, env);
+  const { code, output, rootLine } = await captureCommand(command, env);
   if (code === 0) return;
-  throw new PluginError(reasonIn(output, configContext), { mayQuote: true });
+  throw new PluginError(reasonIn(output, configContext), {
+    mayQuote: true,
+    rootLine,
+  });
 }
 
 /**

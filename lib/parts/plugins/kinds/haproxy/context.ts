@@ -92,7 +92,7 @@ export class ConfigContextReader {
     /** Files that were deleted since HAProxy's start, or exist only in its container. */
     const missing = new Set<string>();
     const readOther = async (path: string) => {
-      const text = await readTarget(path);
+      const text = await readTarget(path, { isOwn: false });
       if (text !== undefined) return { path, text };
       missing.add(path);
       throw new Error(`${path} does not exist`);

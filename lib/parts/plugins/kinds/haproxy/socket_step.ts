@@ -1,5 +1,10 @@
 /** Says in the status what to do if the agent cannot connect to HAProxy's socket. */
 
+import {
+  groupName,
+  nearestVisible,
+  sharingCommand,
+} from "../../../../disk/denial.ts";
 import { isSystemError } from "../../../../system/system_error.ts";
 import {
   GROUP,
@@ -28,7 +33,21 @@ async function socketStep(
   }
   if (!isSystemError(cause, "EACCES")) return undefined;
   const group = await groupWithAccess(socket, GROUP.write);
-  return group === undefined
-    ? 'Add "mode 660 group haproxy" to its "stats socket" line, and restart HAProxy'
-    : joinAdvice([group]);
+  if (group !== undefined) return joinAdvice([group]);
+  const { at, info } = nearestVisible(socket) ?? {};
+  if (at !== socket) {
+    const command = sharingCommand(socket);
+    return command && `To let the agent into that directory, run ${command}`;
+  }
+  const edit = (words: string) =>
+    `Put "${words}" into its "stats socket" line, and restart HAProxy`;
+  // Only an HAProxy that starts as root can give the socket to a group of the agent.
+  if (info?.uid === 0) {
+    const own = groupName(Deno.gid());
+    return edit(`mode 660 ${own ? `group ${own}` : `gid ${Deno.gid()}`}`);
+  }
+  const owners = info?.gid === Deno.gid()
+    ? undefined
+    : groupName(info?.gid ?? null);
+  return edit("mode 660") + (owners ? `. ${joinAdvice([owners])}` : "");
 }

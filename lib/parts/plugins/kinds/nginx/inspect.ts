@@ -43,7 +43,11 @@ export async function configFindings(
     ])
     : own.length > 0
     ? { isGood: true, text: `nginx reads ${file}` }
-    : { isGood: false, text: `nginx does not include ${file} yet` };
+    : {
+      isGood: false,
+      text: `nginx does not include ${file} yet`,
+      asError: notIncludedText(file),
+    };
   const content = await readTarget(file).catch(() => undefined);
   // The members of an earlier installation get their requests already, and its status has the gaps.
   const hasRun = content?.startsWith(HEADING) &&
@@ -73,4 +77,9 @@ export async function ownFilesIn(
     if (isCopy || await isSameFile(file.path, path)) own.push(file);
   }
   return own;
+}
+
+/** The plug-in's error while no upstream includes its file. */
+export function notIncludedText(file: string): string {
+  return `nginx does not read ${file}`;
 }
