@@ -5,11 +5,11 @@
  * to do with it. To look for such cases, set `PROPERTY_SEED` to any whole number, many times.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 fc.configureGlobal({ seed: Number(Deno.env.get("PROPERTY_SEED") ?? 1) });
 
-export default fc;
+export { fc };
 
 /**
  * A character: any code point but half surrogate pairs. The unit `binary` of fast-check is the

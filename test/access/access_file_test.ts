@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc, { VALID_TEXT } from "../properties.ts";
+import { fc, VALID_TEXT } from "../properties.ts";
 import {
   decodeTokens,
   encodeTokens,
@@ -11,7 +11,7 @@ import { tempFolder } from "../tools/folder.ts";
 
 const HASH = "ab".repeat(32);
 
-Deno.test("decodeTokens() reads what encodeTokens() wrote", () => {
+Deno.test("decodeTokens() reads what encodeTokens() wrote", async () => {
   const entry = fc.record({
     name: fc.stringMatching(/^[a-z][\w.-]{0,63}$/),
     digest: fc.uint8Array({ minLength: 32, maxLength: 32 }),
@@ -27,7 +27,7 @@ Deno.test("decodeTokens() reads what encodeTokens() wrote", () => {
   const entries = fc.uniqueArray(entry, {
     selector: ({ name }) => name === "anonymous" ? "a" : name,
   });
-  fc.assert(fc.property(entries, (given) => {
+  await fc.assert(fc.property(entries, (given) => {
     const valid = given.filter(({ name }) =>
       name !== "rpc_auth" && name !== "anonymous"
     );

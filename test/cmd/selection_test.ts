@@ -17,7 +17,7 @@ import { listMembers, planConditions } from "../../lib/operations/members.ts";
 import { targetsPath, wordsOf } from "../../lib/parts/http/ui/where.js";
 import { TestAgent } from "../agent/test_agent.ts";
 import { Nodes } from "../api/serf_nodes.ts";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { serf } from "../tools/command.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
@@ -182,8 +182,9 @@ function queriesOf({ run, node, client, http }: Fleet, pairs: readonly Pair[]) {
 }
 
 Deno.test("every entry point selects the same members", async (t) => {
-  const tags = fc.sample(TAGS, { numRuns: NAMES.length, unbiased: true });
-  const cases = fc.sample(PAIRS, { numRuns: 30, unbiased: true });
+  const plugins = [fc.unbiased()];
+  const tags = await fc.sample<Tags>(TAGS, { numRuns: NAMES.length, plugins });
+  const cases = await fc.sample<Pair[]>(PAIRS, { numRuns: 30, plugins });
   const members: Member[] = [
     { name: "agent", status: "alive", tags: { port: "80" } },
     ...NAMES.map((name, i) => (

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { FactKind } from "../../lib/facts/kinds.ts";
 import { FactRing } from "../../lib/facts/fact_ring.ts";
 import {
@@ -47,7 +47,7 @@ Deno.test("observations survive encoding, and shrink until they fit", () => {
   assert.equal(encodeObservations(observations, () => false), undefined);
 });
 
-Deno.test("decodeObservations() takes anything", () => {
+Deno.test("decodeObservations() takes anything", async () => {
   for (
     const text of [
       "",
@@ -72,7 +72,7 @@ Deno.test("decodeObservations() takes anything", () => {
   const list = fc.array(
     fc.oneof(leaf, fc.array(fc.oneof(leaf, fc.array(leaf)))),
   );
-  fc.assert(fc.property(list, (value) => {
+  await fc.assert(fc.property(list, (value) => {
     const bytes = utf8Bytes(JSON.stringify([1, 1, ...value]));
     decodeObservations(bytes);
   }));

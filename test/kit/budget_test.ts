@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { Budget, SourceBudgets } from "../../lib/kit/budget.ts";
 
 Deno.test("Budget refuses more than the burst without charging for it", () => {
@@ -9,12 +9,12 @@ Deno.test("Budget refuses more than the burst without charging for it", () => {
   assert.equal(budget.take(4, 60_000), false);
 });
 
-Deno.test("Budget never allows more than its burst and rate", () => {
+Deno.test("Budget never allows more than its burst and rate", async () => {
   const requests = fc.array(fc.record({
     waitMs: fc.nat(2_000),
     amount: fc.nat(20),
   }));
-  fc.assert(fc.property(requests, (all) => {
+  await fc.assert(fc.property(requests, (all) => {
     const budget = new Budget({ perSecond: 5, burst: 12 });
     let nowMs = 0;
     let spent = 0;

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { Deadlines, type Timer } from "../../lib/kit/deadlines.ts";
 
-Deno.test("Deadlines agrees with a sorted list under random operations", () => {
+Deno.test("Deadlines agrees with a sorted list under random operations", async () => {
   const operation = fc.oneof(
     fc.record({ op: fc.constant("add" as const), at: fc.nat(50) }),
     fc.record({ op: fc.constant("clear" as const), at: fc.nat(50) }),
     fc.record({ op: fc.constant("set" as const), at: fc.nat(50) }),
     fc.record({ op: fc.constant("take" as const), at: fc.nat(50) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 200 }), (operations) => {
       const table = new Deadlines<number>();
       const timers: Timer<number>[] = [];

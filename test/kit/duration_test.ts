@@ -1,4 +1,4 @@
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import assert from "node:assert/strict";
 import {
   formatDuration,
@@ -64,8 +64,8 @@ Deno.test("formatDuration() agrees with Go", () => {
   for (const [ms, text] of cases) assert.equal(formatDuration(ms), text);
 });
 
-Deno.test("parseDuration() reads what formatDuration() prints", () => {
-  fc.assert(fc.property(fc.integer({ min: -1e9, max: 1e9 }), (ms) => {
+Deno.test("parseDuration() reads what formatDuration() prints", async () => {
+  await fc.assert(fc.property(fc.integer({ min: -1e9, max: 1e9 }), (ms) => {
     assert.equal(Math.round(parseDuration(formatDuration(ms))), ms);
   }));
 });

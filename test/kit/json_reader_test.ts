@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { TextSyntaxError } from "../../lib/kit/text_file.ts";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import {
   goValueText,
   type JsonPath,
@@ -124,14 +124,14 @@ Deno.test("readFirstJson() says what would be right", () => {
   }
 });
 
-Deno.test("readJson() has a remedy for any error, within the text and without its values", () => {
+Deno.test("readJson() has a remedy for any error, within the text and without its values", async () => {
   const text = '{"a": ["s3cret", {"b": "s3cret"}], "c": -1.5e3, "d": true}';
   const change = fc.record({
     at: fc.nat(text.length),
     left: fc.nat(3),
     put: fc.stringMatching(/^[{}[\],:"'\\/a1 \n“-]{0,2}$/),
   });
-  fc.assert(fc.property(change, ({ at, left, put }) => {
+  await fc.assert(fc.property(change, ({ at, left, put }) => {
     const changed = text.slice(0, at) + put + text.slice(at + left);
     const syntaxError = syntaxErrorIn(changed, readJson);
     if (syntaxError === undefined) return;
@@ -156,11 +156,13 @@ function syntaxErrorIn(
   }
 }
 
-Deno.test("readFirstJson() agrees with JSON.parse()", () => {
-  fc.assert(fc.property(fc.jsonValue({ depthSize: "medium" }), (value) => {
-    const read = readFirstJson(JSON.stringify(value, undefined, 2));
-    assert.deepEqual(plain(read.value), JSON.parse(JSON.stringify(value)));
-  }));
+Deno.test("readFirstJson() agrees with JSON.parse()", async () => {
+  await fc.assert(
+    fc.property(fc.jsonValue({ depthSize: "medium" }), (value) => {
+      const read = readFirstJson(JSON.stringify(value, undefined, 2));
+      assert.deepEqual(plain(read.value), JSON.parse(JSON.stringify(value)));
+    }),
+  );
 });
 
 /** Maps as objects. */

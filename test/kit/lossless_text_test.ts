@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { concatBytes, equalBytes, utf8Bytes } from "../../lib/kit/bytes.ts";
 import { decodeLossless, encodeLossless } from "../../lib/kit/lossless_text.ts";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 
 Deno.test("decodeLossless() reads each right character, and keeps all other bytes", () => {
   const bytes = Uint8Array.of(
@@ -13,13 +13,13 @@ Deno.test("decodeLossless() reads each right character, and keeps all other byte
   assert.deepEqual(encodeLossless(`${text}!`), Uint8Array.of(...bytes, 0x21));
 });
 
-Deno.test("encodeLossless() gives back whatever decodeLossless() has read", () => {
+Deno.test("encodeLossless() gives back whatever decodeLossless() has read", async () => {
   const pieces = ["é", "🦊", "\ufffd", "a\n"].map(utf8Bytes);
   const broken = [[0xe9], [0xc3], [0xed, 0xa0, 0x80], [0xf0, 0x9f], [0xa9]];
   const bytes = fc.array(
     fc.constantFrom(...pieces, ...broken.map((each) => Uint8Array.from(each))),
   );
-  fc.assert(fc.property(bytes, (parts) => {
+  await fc.assert(fc.property(bytes, (parts) => {
     const all = concatBytes(parts);
     assert.ok(equalBytes(encodeLossless(decodeLossless(all)), all));
   }));

@@ -7,7 +7,7 @@ import {
   windowsWords,
 } from "../../lib/kit/shell_words.ts";
 import { oneLine } from "../../lib/kit/visible.ts";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 
 Deno.test("shellWords() splits at white space that is not quoted", () => {
   const cases: readonly (readonly [string, readonly string[]])[] = [
@@ -46,13 +46,14 @@ Deno.test("shellWords() names what only a shell can do", () => {
 Deno.test({
   name: "shellWords() splits as sh does, or says that only sh can do it",
   ignore: Deno.build.os === "windows",
-  fn() {
+  async fn() {
     const piece = fc.constantFrom(
       ...["a", "b", " ", " ", "\t", "\n", "'", "'", '"', '"', "\\", "\\"],
       ...["$", "`", "=", "#", "~", "é", "-c", "&", "*", "{", "!", "%"],
     );
-    const texts = fc.sample(fc.array(piece, { maxLength: 12 }), 3_000)
-      .map((pieces) => pieces.join(""));
+    const texts =
+      (await fc.sample(fc.array(piece, { maxLength: 12 }), { numRuns: 3_000 }))
+        .map((pieces) => pieces.join(""));
     const plain = texts.flatMap((text) => {
       try {
         const { words, shellChar } = shellWords(text);
@@ -75,9 +76,10 @@ Deno.test({
 Deno.test({
   name: "quoteForShell() makes one word of any text",
   ignore: Deno.build.os === "windows",
-  fn() {
-    const texts = fc.sample(fc.string({ unit: "binary-ascii" }), 300)
-      .map((text) => text.replaceAll("\0", ""));
+  async fn() {
+    const texts =
+      (await fc.sample(fc.string({ unit: "binary-ascii" }), { numRuns: 300 }))
+        .map((text) => text.replaceAll("\0", ""));
     const script = `printf '%s\\0' ${texts.map(quoteForShell).join(" ")}`;
     assert.deepEqual(shellOutput(script), texts);
     const lines = texts.filter((text) => oneLine(text) === text);

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { SortedList } from "../../lib/kit/sorted_list.ts";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 
 const isBefore = (a: number, b: number) => a < b;
 
-Deno.test("SortedList does what a sorted array does", () => {
-  fc.assert(
+Deno.test("SortedList does what a sorted array does", async () => {
+  await fc.assert(
     fc.property(
       fc.uniqueArray(fc.integer({ min: 0, max: 5_000 }), {
         maxLength: 1_500,

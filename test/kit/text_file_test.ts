@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { concatBytes, utf8Bytes } from "../../lib/kit/bytes.ts";
 import { decodeTextFile, TextSyntaxError } from "../../lib/kit/text_file.ts";
-import fc, { ANY_CHARACTER } from "../properties.ts";
+import { ANY_CHARACTER, fc } from "../properties.ts";
 
 const CLEAN = '{\n  "role": "wéb 🦊"\n}\n';
 
@@ -46,15 +46,15 @@ Deno.test("decodeTextFile() refuses other encodings, and says to save the file a
   }
 });
 
-Deno.test("decodeTextFile() finds an error in any bytes, or reads them", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
+Deno.test("decodeTextFile() finds an error in any bytes, or reads them", async () => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
     try {
       decodeTextFile(bytes);
     } catch (error) {
       assert.ok(error instanceof TextSyntaxError, String(error));
     }
   }));
-  fc.assert(fc.property(fc.string({ unit: ANY_CHARACTER }), (text) => {
+  await fc.assert(fc.property(fc.string({ unit: ANY_CHARACTER }), (text) => {
     fc.pre(!/\r\n|\0/.test(text) && !text.startsWith("\ufeff"));
     assert.equal(decodeTextFile(utf8Bytes(text)), text.toWellFormed());
   }));

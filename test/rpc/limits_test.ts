@@ -1,7 +1,7 @@
 /** Which clients are evicted from the RPC port, and when tokens are compared. */
 
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { concatBytes } from "../../lib/kit/bytes.ts";
 import { encodeAuth } from "../tools/rpc/bodies.ts";
 import { request, shaken, shown, written } from "./sessions.ts";
@@ -79,12 +79,12 @@ Deno.test("ClientSlots: 1,030 silent clients leave room for one that is not", ()
   assert.equal(slots.size, RPC_LIMITS.unauthenticatedMax);
 });
 
-Deno.test("ClientSlots always keeps its limits", () => {
+Deno.test("ClientSlots always keeps its limits", async () => {
   const step = fc.record({
     what: fc.constantFrom("place", "admit", "hold", "release", "remove"),
     client: fc.nat(20),
   });
-  fc.assert(fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
     const slots = new ClientSlots<string>(FEW);
     for (const { what, client: number } of steps) {
       const source = String(number % 3);

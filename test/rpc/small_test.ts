@@ -1,6 +1,6 @@
 /** The small parts of lib/rpc: one or two tests each. */
 
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import assert from "node:assert/strict";
 import { defined } from "../../lib/kit/assert.ts";
 import { concatBytes } from "../../lib/kit/bytes.ts";
@@ -66,10 +66,10 @@ Deno.test("isEventWanted() compares types and names", () => {
   }
 });
 
-Deno.test("RecordStream keeps order and its limit; a drop is reported once per episode", () => {
+Deno.test("RecordStream keeps order and its limit; a drop is reported once per episode", async () => {
   // Against the obvious: an array, and a flag that falls at half the limit.
   const steps = fc.record({ isOffer: fc.boolean(), count: fc.nat(700) });
-  fc.assert(fc.property(fc.array(steps, { maxLength: 8 }), (steps) => {
+  await fc.assert(fc.property(fc.array(steps, { maxLength: 8 }), (steps) => {
     let drops = 0;
     const stream = new RecordStream<number>(1n, {
       name: "event",
@@ -100,7 +100,7 @@ Deno.test("RecordStream keeps order and its limit; a drop is reported once per e
   }));
 });
 
-Deno.test("MsgpackFramer returns whole values, however the bytes are split", () => {
+Deno.test("MsgpackFramer returns whole values, however the bytes are split", async () => {
   const values = [
     "00",
     "81a16101",
@@ -109,7 +109,7 @@ Deno.test("MsgpackFramer returns whole values, however the bytes are split", () 
     "cb3ff8000000000000",
   ]
     .map(Uint8Array.fromHex);
-  fc.assert(fc.property(
+  await fc.assert(fc.property(
     fc.array(fc.constantFrom(...values), { maxLength: 40 }),
     fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 10 }),
     (sent, sizes) => {

@@ -8,7 +8,7 @@
  */
 
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
 import { Deadlines } from "../../lib/kit/deadlines.ts";
 import { EventPipeline } from "../../lib/serf/coalesce.ts";
@@ -204,8 +204,8 @@ function sorted(told: readonly Told[]): string[] {
     .sort();
 }
 
-Deno.test("EventPipeline delivers the same events as the model, at the same times", () => {
-  fc.assert(
+Deno.test("EventPipeline delivers the same events as the model, at the same times", async () => {
+  await fc.assert(
     fc.property(stepLists, periodPairs, (steps, periods) => {
       assert.deepEqual(
         sorted(run(steps, periods)),
@@ -216,8 +216,8 @@ Deno.test("EventPipeline delivers the same events as the model, at the same time
   );
 });
 
-Deno.test("EventPipeline keeps the order within a name and a kind", () => {
-  fc.assert(
+Deno.test("EventPipeline keeps the order within a name and a kind", async () => {
+  await fc.assert(
     fc.property(stepLists, periodPairs, (steps, periods) => {
       const told = run(steps, periods);
       for (
@@ -243,8 +243,8 @@ Deno.test("EventPipeline keeps the order within a name and a kind", () => {
   );
 });
 
-Deno.test("EventPipeline delivers no user event after a newer one that came later", () => {
-  fc.assert(
+Deno.test("EventPipeline delivers no user event after a newer one that came later", async () => {
+  await fc.assert(
     fc.property(stepLists, periodPairs, (steps, periods) => {
       const heard = run(steps, periods).map(({ text }) =>
         steps[Number(text.split("#")[1])] as Step

@@ -11,7 +11,7 @@
  */
 
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { LamportClock } from "../../lib/serf/lamport.ts";
 import { encodePushPull } from "../../lib/wire/serf_messages.ts";
@@ -85,9 +85,9 @@ const ringSizes = fc.integer({ min: 1, max: 9 });
 /** Enough runs for sequences in which a clock wraps and goes on. */
 const RUNS = { numRuns: 500 };
 
-Deno.test("LamportClock agrees with the model for all times", () => {
+Deno.test("LamportClock agrees with the model for all times", async () => {
   const step = fc.option(ltimes, { nil: undefined });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const clock = new LamportClock();
       const model = new ModelClock();
@@ -103,7 +103,7 @@ Deno.test("LamportClock agrees with the model for all times", () => {
   );
 });
 
-Deno.test("UserEvents agrees with the model for all times", () => {
+Deno.test("UserEvents agrees with the model for all times", async () => {
   const content = fc.record({
     name: fc.constantFrom("a", "b"),
     text: fc.constantFrom("", "x"),
@@ -130,7 +130,7 @@ Deno.test("UserEvents agrees with the model for all times", () => {
     },
   );
   const steps = fc.array(step, { maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(ringSizes, steps, (eventBuffer, steps) => {
       const parts = new Parts({ eventBuffer });
       const { userEvents, core } = parts;
@@ -165,12 +165,12 @@ Deno.test("UserEvents agrees with the model for all times", () => {
   );
 });
 
-Deno.test("ArrivedQueries agrees with the model for all times", () => {
+Deno.test("ArrivedQueries agrees with the model for all times", async () => {
   const step = fc.option(
     fc.record({ ltime: ltimes, id: fc.nat(2) }),
     { nil: undefined },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       ringSizes,
       fc.array(step, { maxLength: 60 }),
@@ -203,7 +203,7 @@ Deno.test("ArrivedQueries agrees with the model for all times", () => {
   );
 });
 
-Deno.test("a push/pull moves the clocks and replays events as in the model", () => {
+Deno.test("a push/pull moves the clocks and replays events as in the model", async () => {
   const group = fc.record({
     ltime: ltimes,
     names: fc.uniqueArray(fc.constantFrom("a", "b", "c"), { maxLength: 3 }),
@@ -216,7 +216,7 @@ Deno.test("a push/pull moves the clocks and replays events as in the model", () 
     ignoreOld: fc.boolean(),
     isReply: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       ringSizes,
       fc.array(exchange, { maxLength: 8 }),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { LamportClock } from "../../lib/serf/lamport.ts";
 import { LTimeRingBuffer } from "../../lib/serf/seen_messages.ts";
 
@@ -24,23 +24,25 @@ function judge(
   return ring.add(ltime, item) ? "new" : "refused";
 }
 
-Deno.test("LTimeRingBuffer delivers nothing twice, whatever its limits", () => {
+Deno.test("LTimeRingBuffer delivers nothing twice, whatever its limits", async () => {
   const arrival = fc.record({
     ltime: fc.bigInt({ min: 0n, max: 30n }),
     item: fc.integer({ min: 1, max: 6 }),
   });
-  fc.assert(fc.property(fc.array(arrival, { maxLength: 200 }), (arrivals) => {
-    const ring = new LTimeRingBuffer<number>(LIMITS);
-    const clock = new LamportClock();
-    const delivered = new Set<string>();
-    for (const { ltime, item } of arrivals) {
-      if (judge(ring, clock, ltime, item) !== "new") continue;
-      const key = `${ltime} ${item}`;
-      assert(!delivered.has(key), `${key} is new twice`);
-      delivered.add(key);
-      assert(ring.weight <= 20);
-    }
-  }));
+  await fc.assert(
+    fc.property(fc.array(arrival, { maxLength: 200 }), (arrivals) => {
+      const ring = new LTimeRingBuffer<number>(LIMITS);
+      const clock = new LamportClock();
+      const delivered = new Set<string>();
+      for (const { ltime, item } of arrivals) {
+        if (judge(ring, clock, ltime, item) !== "new") continue;
+        const key = `${ltime} ${item}`;
+        assert(!delivered.has(key), `${key} is new twice`);
+        delivered.add(key);
+        assert(ring.weight <= 20);
+      }
+    }),
+  );
 });
 
 Deno.test("LTimeRingBuffer starts again when the times do", () => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { VirtualClock } from "../../lib/sim/clock.ts";
 
 Deno.test("next() returns entries by time, then in the order in which they were added", () => {
@@ -13,9 +13,9 @@ Deno.test("next() returns entries by time, then in the order in which they were 
   assert.deepEqual([clock.next(100), clock.nowMs], [undefined, 100]);
 });
 
-Deno.test("time never goes back, however entries are added, moved and cancelled", () => {
+Deno.test("time never goes back, however entries are added, moved and cancelled", async () => {
   const step = fc.record({ what: fc.nat(3), atMs: fc.nat(1_000) });
-  fc.assert(fc.property(fc.array(step), (steps) => {
+  await fc.assert(fc.property(fc.array(step), (steps) => {
     const clock = new VirtualClock<number>();
     const entries = [];
     let lastMs = 0;

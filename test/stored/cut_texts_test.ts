@@ -5,10 +5,10 @@ import { parseJson } from "../../lib/kit/schema.ts";
 import { cutText, shortText } from "../../lib/kit/short_text.ts";
 import { SerfNode } from "../../lib/mod.ts";
 import { decodeFailed, encodeFailed } from "../../lib/views/failed_check.ts";
-import fc, { ANY_TEXT, VALID_TEXT } from "../properties.ts";
+import { ANY_TEXT, fc, VALID_TEXT } from "../properties.ts";
 
-Deno.test("cutText() keeps the longest beginning of whole characters", () => {
-  fc.assert(fc.property(VALID_TEXT, fc.nat(12), (text, lengthMax) => {
+Deno.test("cutText() keeps the longest beginning of whole characters", async () => {
+  await fc.assert(fc.property(VALID_TEXT, fc.nat(12), (text, lengthMax) => {
     let expected = "";
     for (const character of text) {
       if (expected.length + character.length > lengthMax) break;
@@ -19,8 +19,8 @@ Deno.test("cutText() keeps the longest beginning of whole characters", () => {
   }));
 });
 
-Deno.test("parseJson() replaces lone surrogates in keys and values, and nothing else", () => {
-  fc.assert(fc.property(ANY_TEXT, ANY_TEXT, (key, value) => {
+Deno.test("parseJson() replaces lone surrogates in keys and values, and nothing else", async () => {
+  await fc.assert(fc.property(ANY_TEXT, ANY_TEXT, (key, value) => {
     assert.deepEqual(
       parseJson(JSON.stringify({ [key]: [value] })),
       { [key.toWellFormed()]: [value.toWellFormed()] },

@@ -9,7 +9,7 @@ import {
   Journal,
   parseRecordedEvent,
 } from "../../lib/parts/journal/journal.ts";
-import fc, { ANY_BYTES, ANY_TEXT } from "../properties.ts";
+import { ANY_BYTES, ANY_TEXT, fc } from "../properties.ts";
 import { member, userEvent } from "../tools/fake_agent.ts";
 import { tempFolder } from "../tools/folder.ts";
 
@@ -73,7 +73,7 @@ function idsOf({ records }: Reading): string[] {
 
 Deno.test("the event log gives back any event after a restart, also when it is packed", async () => {
   const given = fc.record({ text: ANY_TEXT, payload: ANY_BYTES });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(given, { minLength: 1 }),
     fc.boolean(),
     async (cases, isPacked) => {
@@ -105,7 +105,7 @@ Deno.test("the event log gives back any event after a restart, also when it is p
 
 Deno.test("the cursor of any record leads to the next one, over any restarts", async () => {
   const runLengths = fc.array(fc.nat(3), { minLength: 1, maxLength: 4 });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     runLengths,
     ANY_TEXT,
     async (runs, text) => {
@@ -166,7 +166,7 @@ Deno.test("a damaged line costs at most its own record", async () => {
 Deno.test("any byte in the place of another costs only the record in its line", async () => {
   const line = new TextEncoder().encode(`${lineOf(2)}\n`);
   const place = fc.nat(line.length - 2);
-  const property = fc.asyncProperty(place, fc.nat(255), async (at, byte) => {
+  const property = fc.property(place, fc.nat(255), async (at, byte) => {
     using directory = tempFolder(logFiles([lineOf(1)]));
     const path = `${directory.path}/${SEGMENT}`;
     Deno.writeFileSync(path, line.with(at, byte), { append: true });

@@ -21,7 +21,7 @@ import { FileStore } from "../../lib/parts/pushed_files/store.ts";
 import { viewMemberOf } from "../../lib/views/member.ts";
 import { ServerStore } from "../../lib/views/server_store.ts";
 import { decodeRecord, encodeRecord } from "../../lib/serf/query/key_record.ts";
-import fc, { ANY_BYTES, ANY_TEXT } from "../properties.ts";
+import { ANY_BYTES, ANY_TEXT, fc } from "../properties.ts";
 import { Life, readText } from "../tools/serf/snapshots.ts";
 import { member } from "../tools/fake_agent.ts";
 import { RULES } from "../tools/views/cluster.ts";
@@ -42,8 +42,8 @@ function hexText(bytes: number): fc.Arbitrary<string> {
     .map((value) => value.toHex());
 }
 
-Deno.test("the snapshot gives back members of any name that fits into a line", () => {
-  fc.assert(fc.property(NAMES, fc.boolean(), (given, isCompacted) => {
+Deno.test("the snapshot gives back members of any name that fits into a line", async () => {
+  await fc.assert(fc.property(NAMES, fc.boolean(), (given, isCompacted) => {
     const names = given.map((name) => name.toWellFormed());
     const life = new Life("", isCompacted ? { compactBytesMin: 20 } : {});
     Object.assign(life.parts.core.dependencies, { wallMs: () => 1_000 });
@@ -66,7 +66,7 @@ Deno.test("the snapshot gives back members of any name that fits into a line", (
 
 Deno.test("the drain file gives back any reason and any name of a rollout", async () => {
   const log = { log: (_level: string, text: string) => assert.fail(text) };
-  const property = fc.asyncProperty(
+  const property = fc.property(
     ANY_TEXT,
     ANY_TEXT,
     async (reason, name) => {
@@ -84,7 +84,7 @@ Deno.test("the drain file gives back any reason and any name of a rollout", asyn
 });
 
 Deno.test("the file of servers gives back any names and tags", async () => {
-  const property = fc.asyncProperty(NAMES, async (names) => {
+  const property = fc.property(NAMES, async (names) => {
     using folder = tempFolder();
     const members = names.map((name) =>
       viewMemberOf(member(name, { tags: { [name]: name } }), 0)
@@ -108,7 +108,7 @@ Deno.test("the file of servers gives back any names and tags", async () => {
 });
 
 Deno.test("the tags file gives back any tags", async () => {
-  const property = fc.asyncProperty(NAMES, ANY_TEXT, async (names, value) => {
+  const property = fc.property(NAMES, ANY_TEXT, async (names, value) => {
     using folder = tempFolder();
     const path = `${folder.path}/tags`;
     await writeTagsFile(path, new Map(names.map((name) => [name, value])));
@@ -123,7 +123,7 @@ Deno.test("the tags file gives back any tags", async () => {
 Deno.test("the keyring file gives back any keys, in their order", async () => {
   const key = fc.constantFrom(16, 24, 32).chain(hexText);
   const keyring = fc.uniqueArray(key, { minLength: 1 });
-  const property = fc.asyncProperty(keyring, async (keys) => {
+  const property = fc.property(keyring, async (keys) => {
     using folder = tempFolder();
     const path = `${folder.path}/keyring`;
     await writeKeyringFile(path, keys.map((hex) => Uint8Array.fromHex(hex)));
@@ -133,7 +133,7 @@ Deno.test("the keyring file gives back any keys, in their order", async () => {
   await fc.assert(property, FEW_RUNS);
 });
 
-Deno.test("the record of a key rotation gives back any rotation", () => {
+Deno.test("the record of a key rotation gives back any rotation", async () => {
   const rotation = fc.record({
     revision: COUNT,
     to: hexText(8),
@@ -143,7 +143,7 @@ Deno.test("the record of a key rotation gives back any rotation", () => {
     keepLeftMs: COUNT,
     isDone: fc.boolean(),
   }, PLAIN);
-  fc.assert(fc.property(rotation, (record) => {
+  await fc.assert(fc.property(rotation, (record) => {
     assert.deepEqual(decodeRecord(encodeRecord(record)), record);
   }));
 });
@@ -152,7 +152,7 @@ Deno.test("the directory of pushed files gives back any content, and its version
   const names = fc.stringMatching(/^[\w.-]{1,64}$/);
   const times = fc.integer({ min: 1, max: 2 ** 42 });
   const metrics = new Metrics().of(FILE_METRICS);
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.tuple(names, ANY_BYTES, times, hexText(32), ANY_TEXT),
     async ([name, content, pushedMs, earlier, note]) => {
       using folder = tempFolder();

@@ -6,7 +6,7 @@ import { messagesOf } from "../../lib/parts/http/ui/stream.js";
 import { payloadBytes } from "../../lib/parts/journal/journal.ts";
 import { AgentLog } from "../../lib/log/log.ts";
 import type { UserEvent } from "../../lib/serf/event.ts";
-import fc, { ANY_BYTES, ANY_TEXT, VALID_TEXT } from "../properties.ts";
+import { ANY_BYTES, ANY_TEXT, fc, VALID_TEXT } from "../properties.ts";
 import { FakeRpcPort } from "../tools/command.ts";
 import { FakeTarget, userEvent } from "../tools/fake_agent.ts";
 import { servePort } from "../tools/http_port.ts";
@@ -17,7 +17,7 @@ async function checkStream(
   names: fc.Arbitrary<string>,
   next: () => Promise<Pick<UserEvent, "name" | "payload">>,
 ): Promise<void> {
-  await fc.assert(fc.asyncProperty(names, ANY_BYTES, async (name, payload) => {
+  await fc.assert(fc.property(names, ANY_BYTES, async (name, payload) => {
     agent.emit(userEvent({ name, payload }));
     // A reader that drops the first event gets this one, and does not wait for ever.
     agent.emit(userEvent({ name: "last" }));
@@ -75,7 +75,7 @@ Deno.test("a JSON body brings any text to the agent, with U+FFFD for a lone surr
   const agent = new FakeTarget();
   await using port = await servePort(agent);
   using client = new HttpClient({ address: port.url });
-  const property = fc.asyncProperty(ANY_TEXT, async (text) => {
+  const property = fc.property(ANY_TEXT, async (text) => {
     agent.calls.length = 0;
     await client.userEvent(`deploy ${text}`);
     await client.userEvent(`deploy ${text.toWellFormed()}`);
@@ -98,8 +98,8 @@ function logged(text: string, isJson: boolean): string {
   return output;
 }
 
-Deno.test("the log has one line for any text, and its JSON gives the text back", () => {
-  fc.assert(fc.property(ANY_TEXT, (text) => {
+Deno.test("the log has one line for any text, and its JSON gives the text back", async () => {
+  await fc.assert(fc.property(ANY_TEXT, (text) => {
     assert.equal(logged(text, false).split(LINE_END).length, 2);
     const json = logged(text, true);
     assert.equal(json.split(LINE_END).length, 2);

@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import type { MemberStatus } from "../../lib/serf/member/member.ts";
 import { type ViewMember, viewMember } from "../../lib/views/member.ts";
 import { differenceOf, withForgotten } from "../../lib/views/published.ts";
@@ -152,9 +152,9 @@ const steps = fc.array(
   { maxLength: 25, size: "max" },
 );
 
-Deno.test("reused decisions and summaries equal those that are made afresh", () => {
+Deno.test("reused decisions and summaries equal those that are made afresh", async () => {
   const percents = fc.constantFrom(0, 20, 50, 100);
-  fc.assert(
+  await fc.assert(
     fc.property(steps, percents, (steps, viewShrinkPercent) => {
       const cluster = formed(NAMES.join(" "), { viewShrinkPercent });
       const list = cluster.open();

@@ -6,7 +6,7 @@
  */
 
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { EvaluatedMembers } from "../../lib/views/evaluated_members.ts";
 import type { MemberStates } from "../../lib/views/member_states.ts";
 import { byName } from "../../lib/views/published.ts";
@@ -110,9 +110,9 @@ function assertCounts(states: MemberStates): void {
   }
 }
 
-Deno.test("reused decisions equal a full evaluation after each step", () => {
+Deno.test("reused decisions equal a full evaluation after each step", async () => {
   const seen = { retentions: 0, flaps: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(settings, fc.record(service), steps, (rules, first, steps) => {
       const cluster = new FakeCluster(rules);
       const { engine, engine: { memberStates } } = cluster;

@@ -1,7 +1,7 @@
 /** No timer, failure or wave of leaves takes a list to nothing. In virtual time. */
 
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { viewMember } from "../../lib/views/member.ts";
 import { withForgotten, withRetained } from "../../lib/views/published.ts";
 import type { StableList } from "../../lib/views/stable_list.ts";
@@ -256,7 +256,7 @@ Deno.test("roles that come and go do not fill the memory", () => {
   assert.equal(cluster.engine.memberStates.forgotten.size, FORGOTTEN_MAX);
 });
 
-Deno.test("without an operator, no sequence of changes empties a list", () => {
+Deno.test("without an operator, no sequence of changes empties a list", async () => {
   const step = fc.record({
     change: fc.constantFrom(
       "healthy",
@@ -268,7 +268,7 @@ Deno.test("without an operator, no sequence of changes empties a list", () => {
     names: fc.subarray(["a", "b", "c", "d"], { minLength: 1 }),
     waitMs: fc.constantFrom(0, 100, 1_000, 31_000, 601_000, DAY_MS),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const site = new EvictionSite();
       const { cluster } = site;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { Memo } from "../../lib/wire/message_codec.ts";
 
 Deno.test("Memo.get() caches neither long input nor errors", () => {
@@ -16,9 +16,9 @@ Deno.test("Memo.get() caches neither long input nor errors", () => {
   assert.equal(calls, 4);
 });
 
-Deno.test("Memo is correct when slots collide", () => {
+Deno.test("Memo is correct when slots collide", async () => {
   const memo = new Memo((bytes) => bytes.toHex(), { slots: 2, bytesMax: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 10 })), (inputs) => {
       for (const bytes of inputs) assert.equal(memo.get(bytes), bytes.toHex());
     }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { encode } from "@msgpack/msgpack";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import {
   MsgpackScanner,
   STRUCT_LIMITS,
@@ -27,8 +27,8 @@ function scanner(): MsgpackScanner {
   return made;
 }
 
-Deno.test("MsgpackScanner finds the end byte by byte, and not too early", () => {
-  fc.assert(fc.property(values, (value) => {
+Deno.test("MsgpackScanner finds the end byte by byte, and not too early", async () => {
+  await fc.assert(fc.property(values, (value) => {
     const bytes = encode(value);
     const slow = scanner();
     for (let available = 0; available < bytes.length; available++) {

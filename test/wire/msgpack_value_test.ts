@@ -1,5 +1,5 @@
 import { encode } from "@msgpack/msgpack";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import assert from "node:assert/strict";
 import {
   decodeValue,
@@ -19,7 +19,7 @@ function plain(value: MsgpackValue): unknown {
   return value;
 }
 
-Deno.test("decodeValue() decodes the library's encoding", () => {
+Deno.test("decodeValue() decodes the library's encoding", async () => {
   const tree = fc.letrec((tie) => ({
     value: fc.oneof(
       { depthSize: "small" },
@@ -34,7 +34,7 @@ Deno.test("decodeValue() decodes the library's encoding", () => {
         .map((entries) => Object.fromEntries(Object.entries(entries))),
     ),
   })).value;
-  fc.assert(fc.property(tree, (value) => {
+  await fc.assert(fc.property(tree, (value) => {
     assert.deepEqual(plain(decodeValue(encode(value))), value);
   }));
 });

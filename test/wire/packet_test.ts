@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import { fc } from "../properties.ts";
 import { concatBytes, EMPTY_BYTES, equalBytes } from "../../lib/kit/bytes.ts";
 import { PLAINTEXT } from "../../lib/wire/codec_config.ts";
 import { encodeCompound } from "../../lib/wire/compound.ts";
@@ -178,7 +178,7 @@ Deno.test("PacketCodec.otherKey tells that a sender has no key, so that it gets 
   assert.equal(codec.otherKey, undefined);
 });
 
-Deno.test("PacketCodec.open() reverses seal()", () => {
+Deno.test("PacketCodec.open() reverses seal()", async () => {
   const configs = fc.record({
     label: fc.constantFrom("", "dc1"),
     keyBytes: fc.constantFrom(0, 16, 24, 32),
@@ -186,17 +186,19 @@ Deno.test("PacketCodec.open() reverses seal()", () => {
     protocolVersion: fc.constantFrom(1, 2, 5),
   });
   const bodies = fc.uint8Array({ maxLength: 600 });
-  fc.assert(fc.property(configs, bodies, fc.boolean(), (config, body, crc) => {
-    const { keyBytes, ...rest } = config;
-    const keys = keyBytes === 0
-      ? {}
-      : { keys: [new Uint8Array(keyBytes).fill(9)] };
-    const codec = new PacketCodec(codecConfig({ ...rest, ...keys }));
-    const message = concatBytes([Uint8Array.of(8), body]);
-    const { parts, errors } = codec.open(codec.seal(message, { crc }));
-    assert.deepEqual(parts.map((bytes) => bytes.toHex()), [message.toHex()]);
-    assert.deepEqual(errors, []);
-  }));
+  await fc.assert(
+    fc.property(configs, bodies, fc.boolean(), (config, body, crc) => {
+      const { keyBytes, ...rest } = config;
+      const keys = keyBytes === 0
+        ? {}
+        : { keys: [new Uint8Array(keyBytes).fill(9)] };
+      const codec = new PacketCodec(codecConfig({ ...rest, ...keys }));
+      const message = concatBytes([Uint8Array.of(8), body]);
+      const { parts, errors } = codec.open(codec.seal(message, { crc }));
+      assert.deepEqual(parts.map((bytes) => bytes.toHex()), [message.toHex()]);
+      assert.deepEqual(errors, []);
+    }),
+  );
 });
 
 /** Applies a layer so many times. */

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import fc, { ANY_CHARACTER } from "../properties.ts";
+import { ANY_CHARACTER, fc } from "../properties.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { decodeText } from "../../lib/wire/text.ts";
 
-Deno.test("decodeText() decodes any text, cached or not", () => {
-  fc.assert(
+Deno.test("decodeText() decodes any text, cached or not", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: ANY_CHARACTER, maxLength: 80 }), (text) => {
       const bytes = utf8Bytes(text);
       assert.equal(decodeText(bytes), text);

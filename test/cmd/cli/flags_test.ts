@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { ignoredPart } from "../../../cmd/cli/advice.ts";
-import fc from "../../properties.ts";
+import { fc } from "../../properties.ts";
 import {
   booleanFlag,
   durationFlag,
@@ -187,8 +187,8 @@ const givenFlag = fc.oneof(
   }),
 ).filter(({ text }) => !/^[\u00ab\u00bb\u2018-\u201f]/.test(text));
 
-Deno.test("parseFlags() reads what was written, with = or as the next argument", () => {
-  fc.assert(fc.property(
+Deno.test("parseFlags() reads what was written, with = or as the next argument", async () => {
+  await fc.assert(fc.property(
     fc.array(fc.tuple(givenFlag, fc.constantFrom("-", "--"), fc.boolean())),
     fc.array(fc.string()),
     (flags, rest) => {
@@ -206,7 +206,7 @@ Deno.test("parseFlags() reads what was written, with = or as the next argument",
   ));
 });
 
-Deno.test("no complaint about any command line shows a secret", () => {
+Deno.test("no complaint about any command line shows a secret", async () => {
   const secret = "c2VjcmV0";
   const word = fc.constantFrom(
     ...[`-text=${secret}`, `--text=${secret}`, `\u2013text=${secret}`],
@@ -215,7 +215,7 @@ Deno.test("no complaint about any command line shows a secret", () => {
     ...["true", ",", "--", "-", `-nope=${secret}`, `-\u2013text=${secret}`],
   );
   let complaints = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word, { maxLength: 6 }), (args) => {
       let said: unknown;
       try {

@@ -1,4 +1,4 @@
-import fc from "../../properties.ts";
+import { fc } from "../../properties.ts";
 import assert from "node:assert/strict";
 import { fieldInGoSyntax } from "../../../cmd/monitor/go_syntax.ts";
 import { print, renderColumns, trimmed } from "../../../cmd/cli/format.ts";
@@ -70,8 +70,8 @@ Deno.test("membersText() shows a member without an address or tags", () => {
 
 type RenderedValue = Parameters<typeof renderJson>[0];
 
-Deno.test("renderJson() is read back by JSON.parse()", () => {
-  fc.assert(fc.property(fc.jsonValue(), (value) => {
+Deno.test("renderJson() is read back by JSON.parse()", async () => {
+  await fc.assert(fc.property(fc.jsonValue(), (value) => {
     const text = renderJson(value as RenderedValue);
     assert.deepEqual(JSON.parse(text), JSON.parse(JSON.stringify(value)));
     assert.doesNotMatch(text, /[<>&\u2028\u2029]/, "Go escapes these");

@@ -1,7 +1,7 @@
 /** Transfers of the whole zone, and the notifications for secondaries. */
 
 import assert from "node:assert/strict";
-import fc, { ANY_CHARACTER } from "../../properties.ts";
+import { ANY_CHARACTER, fc } from "../../properties.ts";
 import { addressesIn } from "../../../lib/parts/dns/secondaries.ts";
 import { decodeQuery, type DnsQuery } from "../../../lib/wire/dns/query.ts";
 import {
@@ -56,8 +56,8 @@ const anyMember = fc.record({
   ),
 });
 
-Deno.test("a secondary has the answers of the agent, whatever members call themselves", () => {
-  fc.assert(
+Deno.test("a secondary has the answers of the agent, whatever members call themselves", async () => {
+  await fc.assert(
     fc.property(fc.array(anyMember, { maxLength: 5 }), (members) => {
       const zone = zoneOf(
         members.map(({ name, tags }) => viewMember(name, tags)),

@@ -1,7 +1,7 @@
 /** A zone that reuses the zone before it has the same records as a new one, for less work. */
 
 import assert from "node:assert/strict";
-import fc from "../../properties.ts";
+import { fc } from "../../properties.ts";
 import { type Host, hostOf } from "../../../lib/parts/dns/names.ts";
 import { DnsZone } from "../../../lib/parts/dns/zone.ts";
 import { type ViewMember, viewMember } from "../../../lib/views/member.ts";
@@ -43,8 +43,8 @@ function contentOf(zone: DnsZone): string[] {
     .map((each) => JSON.stringify(each)).sort();
 }
 
-Deno.test("after any changes, a zone equals one that is built from scratch", () => {
-  fc.assert(fc.property(changes, (changes) => {
+Deno.test("after any changes, a zone equals one that is built from scratch", async () => {
+  await fc.assert(fc.property(changes, (changes) => {
     const known = new Map<string, ViewMember>();
     let zone = zoneOf([]);
     for (const { name, isForgotten, tags, isLastOfBatch } of changes) {

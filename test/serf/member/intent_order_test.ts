@@ -22,7 +22,7 @@
  */
 
 import assert from "node:assert/strict";
-import fc from "../../properties.ts";
+import { fc } from "../../properties.ts";
 import { mergeState, nodeOf, Parts, SELF } from "../../tools/serf/parts.ts";
 
 type Step =
@@ -119,8 +119,8 @@ const cases = intentLists.chain((intents) =>
   })
 );
 
-Deno.test("MemberTable: for a live member, the newest intent wins, in any order", () => {
-  fc.assert(
+Deno.test("MemberTable: for a live member, the newest intent wins, in any order", async () => {
+  await fc.assert(
     fc.property(cases, ({ intents, order, places: [place] }) => {
       const newest = newestOf(intents);
       const steps: Step[] = [...order];
@@ -135,8 +135,8 @@ Deno.test("MemberTable: for a live member, the newest intent wins, in any order"
   );
 });
 
-Deno.test("MemberTable: a member that is gone has left if its newest intent is a leave, and failed if there is none", () => {
-  fc.assert(
+Deno.test("MemberTable: a member that is gone has left if its newest intent is a leave, and failed if there is none", async () => {
+  await fc.assert(
     fc.property(cases, ({ intents, order, places: [up, gone] }) => {
       const newest = newestOf(intents);
       const steps: Step[] = [...order];
@@ -154,12 +154,12 @@ Deno.test("MemberTable: a member that is gone has left if its newest intent is a
   );
 });
 
-Deno.test("MemberTable: an exchange of state makes two members agree about one that is gone", () => {
+Deno.test("MemberTable: an exchange of state makes two members agree about one that is gone", async () => {
   const both = cases.chain((one) =>
     fc.tuple(fc.constant(one), shuffled(one.intents))
   );
   const seen = { agreed: 0, disagreed: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(both, ([{ order, places: [up, gone] }, otherOrder]) => {
       const steps: Step[] = [...order];
       steps.splice(gone, 0, { do: "gone" });

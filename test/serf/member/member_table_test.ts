@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import fc from "../../properties.ts";
+import { fc } from "../../properties.ts";
 import {
   nodeOf,
   Parts,
@@ -284,7 +284,7 @@ Deno.test("MemberTable knows when a member got its status", () => {
   assert.equal(memberTable.entry("c")?.statusMs, undefined);
 });
 
-Deno.test("MemberTable lists agree with the statuses after any sequence", () => {
+Deno.test("MemberTable lists agree with the statuses after any sequence", async () => {
   const name = fc.constantFrom("a", "b", "c");
   const step = fc.oneof(
     fc.record({ do: fc.constant("join" as const), name }),
@@ -303,7 +303,7 @@ Deno.test("MemberTable lists agree with the statuses after any sequence", () => 
     }),
     fc.record({ do: fc.constant("reap" as const) }),
   );
-  fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
     const parts = start({
       broadcastTimeoutMs: 300,
       reconnectTimeoutMs: 500,

@@ -9,7 +9,7 @@
  */
 
 import assert from "node:assert/strict";
-import fc, { ANY_CHARACTER } from "../../properties.ts";
+import { ANY_CHARACTER, fc } from "../../properties.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import { AnnouncedTags } from "../../../lib/serf/member/tags.ts";
 import type { SwimEngine } from "../../../lib/swim/engine.ts";
@@ -59,9 +59,9 @@ const longRoles = fc.tuple(
   return new Map([["role", text.padEnd(text.length + bytes % 2, "y")]]);
 });
 
-Deno.test("AnnouncedTags announces tags that fit unchanged, and refuses others", () => {
+Deno.test("AnnouncedTags announces tags that fit unchanged, and refuses others", async () => {
   const seen = { fits: 0, tooLong: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(
       versions,
       fc.array(fc.oneof(tagSets, longRoles), { maxLength: 4 }),

@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import fc from "../../properties.ts";
+import { fc } from "../../properties.ts";
 import { type Run, Sleepers, type Stop } from "./sleepers.ts";
 
 const MEMBERS = [0, 1, 2, 3];
@@ -96,7 +96,7 @@ function checkRuns(name: string, runs: readonly Run[]): void {
   );
 }
 
-Deno.test("among sleeping machines, each event of the last day runs once", () => {
+Deno.test("among sleeping machines, each event of the last day runs once", async () => {
   let lateRuns = 0;
   const property = fc.property(fc.nat(), STORY, (seed, story) => {
     const site = new Sleepers(MEMBERS.length, seed);
@@ -117,6 +117,6 @@ Deno.test("among sleeping machines, each event of the last day runs once", () =>
       lateRuns += runs.filter(({ ageMs }) => ageMs > HOUR_MS).length;
     }
   });
-  fc.assert(property, { numRuns: STORIES });
+  await fc.assert(property, { numRuns: STORIES });
   assert.ok(lateRuns > 0, "no event has run after a long sleep");
 });

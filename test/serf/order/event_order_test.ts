@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "../../properties.ts";
+import { fc } from "../../properties.ts";
 import type { UserEvent } from "../../../lib/serf/event.ts";
 import type { LinkedEvent } from "../../../lib/serf/order/event_link.ts";
 import { EventOrder } from "../../../lib/serf/order/event_order.ts";
@@ -108,9 +108,9 @@ Deno.test("EventOrder holds a limited number of events", () => {
   assert.equal(bench.order.isFull, false);
 });
 
-Deno.test("EventOrder delivers every event once, in any order of arrival", () => {
+Deno.test("EventOrder delivers every event once, in any order of arrival", async () => {
   const arrival = fc.record({ gapMs: fc.nat(400), ltime: fc.nat(30) });
-  fc.assert(fc.property(fc.array(arrival), (arrivals) => {
+  await fc.assert(fc.property(fc.array(arrival), (arrivals) => {
     const bench = new Bench();
     const told: string[] = [];
     let nowMs = 0;

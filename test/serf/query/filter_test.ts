@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "../../properties.ts";
+import { fc } from "../../properties.ts";
 import { compileExpression } from "../../../lib/selection/re2.ts";
 import { evaluateFilters } from "../../../lib/serf/query/filter.ts";
 import { encodeFilter } from "../../../lib/wire/serf_messages.ts";
@@ -93,9 +93,9 @@ Deno.test("evaluateFilters() asks for a compiler only when it needs one", () => 
   assert.equal(verdictOf(node("n2"), tag("role", "w.b")), "noMatch");
 });
 
-Deno.test("evaluateFilters() agrees with a plain search for words", () => {
+Deno.test("evaluateFilters() agrees with a plain search for words", async () => {
   const word = fc.stringMatching(/^[a-c-]{0,3}$/);
-  fc.assert(fc.property(word, word, (value, expr) => {
+  await fc.assert(fc.property(word, word, (value, expr) => {
     const subject = { name: "n", tags: new Map([["t", value]]) };
     const plain = evaluateFilters(
       [tag("t", expr)],

@@ -1,7 +1,7 @@
 /** Recording a snapshot: which lines are written, when, and what they mean. */
 
 import assert from "node:assert/strict";
-import fc from "../../properties.ts";
+import { fc } from "../../properties.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import {
   LEFT_MEMBERS_MAX,
@@ -223,8 +223,8 @@ const happenings = fc.array(
   { maxLength: 60 },
 );
 
-Deno.test("Snapshot writes files that readSnapshot() understands", () => {
-  fc.assert(
+Deno.test("Snapshot writes files that readSnapshot() understands", async () => {
+  await fc.assert(
     fc.property(
       happenings,
       fc.integer({ min: 20, max: 400 }),

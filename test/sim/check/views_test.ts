@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "../../properties.ts";
+import { fc } from "../../properties.ts";
 import type { MemberEventType } from "../../../lib/serf/event.ts";
 import type { Member } from "../../../lib/serf/member/member.ts";
 import { Cluster } from "../../../lib/sim/cluster.ts";
@@ -53,7 +53,7 @@ Deno.test("a false failure concerns a node that is up and reachable", () => {
   );
 });
 
-Deno.test("wrong always equals a complete recount", () => {
+Deno.test("wrong always equals a complete recount", async () => {
   const pair = fc.tuple(fc.nat(COUNT - 1), fc.nat(COUNT - 1));
   const types: MemberEventType[] = [
     "member-join",
@@ -81,7 +81,7 @@ Deno.test("wrong always equals a complete recount", () => {
       pair,
     }),
   );
-  fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
     const { cluster, nodes, views, tell } = fixture();
     for (const { kind, pair, ...rest } of steps) {
       const [a, b] = pair.map((index) => nodes[index]) as [SimNode, SimNode];

@@ -16,7 +16,7 @@ import {
 } from "../../../../../lib/parts/plugins/kinds/haproxy/rendering.ts";
 import type { LivePlugin } from "../../../../../lib/parts/plugins/plugin.ts";
 import type { ViewMember } from "../../../../../lib/views/member.ts";
-import fc from "../../../../properties.ts";
+import { fc } from "../../../../properties.ts";
 import { viewMember } from "../../../../tools/fake_agent.ts";
 import { tempFolder } from "../../../../tools/folder.ts";
 
@@ -88,13 +88,13 @@ const INPUTS: {
 };
 const KEYS = Object.keys(INPUTS) as (keyof RenderingInputs)[];
 
-Deno.test("RenderingCache follows a change of each input", () => {
+Deno.test("RenderingCache follows a change of each input", async () => {
   const change = fc.constantFrom(...KEYS).chain((key) =>
     (INPUTS[key] as fc.Arbitrary<unknown>).map((value) => ({ key, value }))
   );
   const changes = fc.array(change, { minLength: 40, maxLength: 40 });
   const effective = new Set<string>();
-  fc.assert(fc.property(fc.record(INPUTS), changes, (first, steps) => {
+  await fc.assert(fc.property(fc.record(INPUTS), changes, (first, steps) => {
     const cache = new RenderingCache();
     let inputs: RenderingInputs = first;
     let last = cache.render(inputs);
@@ -110,8 +110,8 @@ Deno.test("RenderingCache follows a change of each input", () => {
   assert.deepEqual([...effective].sort(), KEYS.toSorted());
 });
 
-Deno.test("RenderingCache renders nothing for a poll that finds the same servers", () => {
-  fc.assert(fc.property(fc.record(INPUTS), (inputs) => {
+Deno.test("RenderingCache renders nothing for a poll that finds the same servers", async () => {
+  await fc.assert(fc.property(fc.record(INPUTS), (inputs) => {
     const cache = new RenderingCache();
     const { running, fixedArgs, lastLines, reminderLines } = inputs;
     const copies = { running, fixedArgs, lastLines, reminderLines };
@@ -157,7 +157,7 @@ Deno.test("a running plug-in says what a new one says, after any change of membe
     const text = plugin.render(site.members, site.text);
     return [text, plugin.warnings, plugin.lineWarnings?.(true)];
   };
-  for (const step of fc.sample(change, 150)) {
+  for (const step of await fc.sample(change, { numRuns: 150 })) {
     site = { ...site, ...step };
     folder.write("base.cfg", `defaults\n${site.defaults}\n`);
     const fresh = await cycle(open());
