@@ -29,7 +29,7 @@ import { shebangProblem } from "../../handlers/script_problems.ts";
 import { PluginError } from "../plugin.ts";
 import { exitStatusText, patternOf } from "../../../kit/wording.ts";
 import { isDenial, withDenial } from "../../../disk/denial.ts";
-import { isAbsolute } from "../../../disk/paths.ts";
+import { fileNameOf, isAbsolute } from "../../../disk/paths.ts";
 
 /** How much of the end of the output is kept by default, bytes. */
 const OUTPUT_BYTES_MAX = 4_096;
@@ -237,9 +237,10 @@ export async function withScriptProblem(
   [path = ""]: readonly string[],
 ): Promise<PluginError> {
   const { cause } = error;
-  const problem = cause instanceof Deno.errors.NotFound && path.includes("/")
-    ? await shebangProblem(path).catch(() => undefined)
-    : undefined;
+  const problem =
+    cause instanceof Deno.errors.NotFound && fileNameOf(path) !== path
+      ? await shebangProblem(path).catch(() => undefined)
+      : undefined;
   return problem === undefined ? error : new PluginError(problem, { cause });
 }
 
