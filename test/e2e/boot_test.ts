@@ -146,7 +146,7 @@ Deno.test({
 
 Deno.test({
   name:
-    "after the wait, an agent has its new settings, and takes a second network but no bridge",
+    "after the wait, an agent has its new settings, and takes a second network unless a seed has IPv6",
   ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
@@ -155,12 +155,20 @@ Deno.test({
       "link add name lan up type bridge",
       "addr add 10.8.0.2/24 dev lan",
     ];
-    await Promise.all([lan, DOCKER_BRIDGE].map(async (commands, i) => {
+    const cases = [
+      [lan, "10.8.0.1", /10\.8\.0\.2:/, /^ok: No other/],
+      [lan, "[fd00::99]", /\[fd00::3\]:/, /To use 10\.8/],
+      [DOCKER_BRIDGE, "10.8.0.1", /\[fd00::4\]:/, /172\.17\.0\.1\. To keep/],
+    ] as const;
+    await Promise.all(cases.map(async ([commands, seed, address, said], i) => {
       const machine = network.add(`web${i}`);
       machine.ip(`addr add fd00::${i + 2}/64 dev eth0 nodad`);
       const file = folder.at(`${i}.json`);
       Deno.writeTextFileSync(file, "{}");
-      const agent = boot(machine, [`-config-file=${file}`]);
+      const agent = boot(machine, [
+        `-config-file=${file}`,
+        `-retry-join=${seed}`,
+      ]);
       await agent.says(WAITING);
       agent.signal("SIGSTOP");
       machine.ip(...commands);
@@ -171,10 +179,10 @@ Deno.test({
       });
       const { stdout } = await machine.run([...SERF, "members"]);
       assert.match(stdout, /:7946 +alive +role=web/);
-      assert.match(stdout, i === 0 ? /10\.8\.0\.2:/ : /\[fd00::3\]:/);
+      assert.match(stdout, address);
       assert.match(
         await reachableCheck(machine),
-        i === 0 ? /^ok: No other/ : /choose 172\.17\.0\.1\. To keep/,
+        said,
       );
     }));
   },
