@@ -54,20 +54,21 @@ export function nearestVisible(
 }
 
 /**
- * The quoted command that lets this user's group read a file, or enter the directory that hides it.
+ * The quoted command that gives this user's group just one right to a path: to read a file, or to
+ * enter a directory.
  *
- * @returns `undefined` if another group would lose its access by that
+ * @returns `undefined` if the path is hidden, or another group would lose its access
  */
 export function sharingCommand(path: string): string | undefined {
   const found = nearestVisible(path);
-  if (found === undefined || found.isMissing) return undefined;
-  const { at, info: { gid, mode } } = found;
+  if (found?.at !== path) return undefined;
+  const { gid, mode, isDirectory } = found.info;
   const isOwn = gid === Deno.gid();
   if (!isOwn && gid !== 0 && ((mode ?? 0) & 0o070) !== 0) return undefined;
-  const word = shellWord(at);
+  const word = shellWord(path);
   const group = groupName(Deno.gid()) ?? Deno.gid();
-  const chmod = `chmod g+${at === path ? "r" : "x"} ${word}`;
-  return inlineCommand(isOwn ? chmod : `chgrp ${group} ${word} && ${chmod}`);
+  const chmod = `chmod g=${isDirectory ? "x" : "r"} ${word}`;
+  return inlineCommand(isOwn ? chmod : `${chmod} && chgrp ${group} ${word}`);
 }
 
 /** The system's text for an error at a path, with `denialText` if that applies. */

@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
-import { denialText, withDenial } from "../../lib/disk/denial.ts";
+import {
+  denialText,
+  sharingCommand,
+  withDenial,
+} from "../../lib/disk/denial.ts";
 import { withoutDenial } from "../../lib/kit/wording.ts";
 import { tempFolder } from "../tools/folder.ts";
 
@@ -31,6 +35,20 @@ Deno.test(
       assert.equal(withoutDenial(`denied ${text(name)}\nhint`), "denied\nhint");
     }
     assert.match(text("a/b"), /0750$/);
+  },
+);
+
+Deno.test(
+  "sharingCommand() gives one right, and opens no directory above the path",
+  {
+    ignore: Deno.build.os === "windows",
+  },
+  () => {
+    using folder = tempFolder({ file: "" });
+    Deno.chmodSync(folder.at("file"), 0o660);
+    assert.match(`${sharingCommand(folder.at("file"))}`, /chmod g=r \S+file/);
+    assert.match(`${sharingCommand(folder.path)}`, /chmod g=x /);
+    assert.equal(sharingCommand(folder.at("hidden")), undefined);
   },
 );
 

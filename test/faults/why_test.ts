@@ -34,8 +34,11 @@ async function why(lan: Lan, caller: Host, name: string): Promise<WhyReport> {
 
 /** The checks of an agent that have failed. */
 async function problems(lan: Lan, host: Host): Promise<string[]> {
-  const { text } = await lan.command(host, "ours", ["doctor", "-format=json"]);
-  const { checks } = JSON.parse(text) as DoctorReport;
+  const { stdout } = await lan.command(host, "ours", [
+    "doctor",
+    "-format=json",
+  ]);
+  const { checks } = JSON.parse(stdout) as DoctorReport;
   return checks.filter(({ level }) => level !== "ok").map(({ name }) => name);
 }
 

@@ -256,13 +256,13 @@ export class Lan implements AsyncDisposable {
     host: Host,
     kind: Kind,
     [command = "", ...args]: readonly string[],
-  ): Promise<{ readonly code: number; readonly text: string }> {
+  ): Promise<Readonly<{ code: number; stdout: string; text: string }>> {
     const line = [command, `-rpc-addr=${host.rpcAddr}`, ...args];
     const { code, stdout, stderr } = await host.machine.run([
       ...commandOf(kind),
       ...line,
     ]);
-    return { code, text: stdout + stderr };
+    return { code, stdout, text: stdout + stderr };
   }
 
   /** Sends a user event. */

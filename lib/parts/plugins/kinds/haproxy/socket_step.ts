@@ -1,5 +1,6 @@
 /** Says in the status what to do if the agent cannot connect to HAProxy's socket. */
 
+import { directoryOf } from "../../../../disk/paths.ts";
 import {
   groupName,
   nearestVisible,
@@ -36,7 +37,7 @@ async function socketStep(
   if (group !== undefined) return joinAdvice([group]);
   const { at, info } = nearestVisible(socket) ?? {};
   if (at !== socket) {
-    const command = sharingCommand(socket);
+    const command = sharingCommand(directoryOf(socket));
     return command && `To let the agent into that directory, run ${command}`;
   }
   const edit = (words: string) =>
