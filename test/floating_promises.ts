@@ -9,12 +9,20 @@
  * variable counts as handled.
  */
 
-import ts from "typescript";
+import * as ts from "typescript/ast";
+import {
+  API,
+  type Checker,
+  ModuleKind,
+  ScriptTarget,
+  type Type,
+  TypeFlags,
+} from "typescript/async";
+import { COMPILER } from "../build/typescript.ts";
 
-const OPTIONS: ts.CompilerOptions = {
-  target: ts.ScriptTarget.ESNext,
-  module: ts.ModuleKind.Preserve,
-  moduleResolution: ts.ModuleResolutionKind.Bundler,
+const OPTIONS = {
+  target: ScriptTarget.ESNext,
+  module: ModuleKind.Preserve,
   lib: ["lib.esnext.d.ts"],
   types: [],
   allowImportingTsExtensions: true,
@@ -27,45 +35,59 @@ const OPTIONS: ts.CompilerOptions = {
  * globals of the runtime
  * @returns `path:line: code` for each floating promise
  */
-export function floatingPromises(paths: readonly string[]): string[] {
-  const host = ts.createCompilerHost(OPTIONS);
-  host.jsDocParsingMode = ts.JSDocParsingMode.ParseNone;
-  const program = ts.createProgram(paths, OPTIONS, host);
-  const checker = program.getTypeChecker();
+export async function floatingPromises(
+  paths: readonly string[],
+): Promise<string[]> {
+  await using api = new API({ tsserverPath: COMPILER });
+  const program = await api.createProgram(paths, OPTIONS);
+  const { checker } = program.getProject();
   const found: string[] = [];
-  for (const file of program.getSourceFiles()) {
-    if (file.isDeclarationFile) continue;
-    const visit = (node: ts.Node): void => {
-      if (isFloating(node, checker)) {
-        const { line } = file.getLineAndCharacterOfPosition(node.getStart());
-        const [code] = node.getText().split("\n");
-        found.push(`${file.fileName}:${line + 1}: ${code}`);
-      }
-      ts.forEachChild(node, visit);
-    };
-    visit(file);
+  for (const path of await program.getSourceFileNames()) {
+    if (path.endsWith(".d.ts")) continue;
+    const file = await program.getSourceFile(path) as ts.SourceFile;
+    const nodes = descendantsOf(file);
+    // The compiler is another process. It gets simultaneous questions in one message.
+    const answers = await Promise.all(
+      nodes.map((node) => isFloating(node, checker)),
+    );
+    for (const node of nodes.filter((_, i) => answers[i])) {
+      const { line } = file.getLineAndCharacterOfPosition(node.getStart());
+      const [code] = node.getText().split("\n");
+      found.push(`${path}:${line + 1}: ${code}`);
+    }
   }
   return found;
 }
 
-function isFloating(node: ts.Node, checker: ts.TypeChecker): boolean {
+function descendantsOf(parent: ts.Node, found: ts.Node[] = []): ts.Node[] {
+  parent.forEachChild((node) => {
+    found.push(node);
+    descendantsOf(node, found);
+  });
+  return found;
+}
+
+async function isFloating(node: ts.Node, checker: Checker): Promise<boolean> {
   if (ts.isExpressionStatement(node) || ts.isVoidExpression(node)) {
-    return mayReject(node.expression, checker);
+    return await mayReject(node.expression, checker);
   }
   if (!ts.isArrowFunction(node)) return false;
-  const isAsync = ts.getCombinedModifierFlags(node) & ts.ModifierFlags.Async;
+  const isAsync = node.modifierFlags & ts.ModifierFlags.Async;
   return (isAsync !== 0 ||
-    !ts.isBlock(node.body) && mayReject(node.body, checker)) &&
-    isResultIgnored(node, checker);
+    !ts.isBlock(node.body) && await mayReject(node.body, checker)) &&
+    await isResultIgnored(node, checker);
 }
 
 /** Whether a value may be a promise without a `catch`. */
-function mayReject(value: ts.Expression, checker: ts.TypeChecker): boolean {
+async function mayReject(
+  value: ts.Expression,
+  checker: Checker,
+): Promise<boolean> {
   if (ts.isParenthesizedExpression(value)) {
     return mayReject(value.expression, checker);
   }
   if (ts.isConditionalExpression(value)) {
-    return mayReject(value.whenTrue, checker) ||
+    return await mayReject(value.whenTrue, checker) ||
       mayReject(value.whenFalse, checker);
   }
   if (ts.isBinaryExpression(value)) {
@@ -86,22 +108,29 @@ function mayReject(value: ts.Expression, checker: ts.TypeChecker): boolean {
       return mayReject(callee.expression, checker);
     }
   }
-  const type = checker.getTypeAtLocation(value);
-  return membersOf(type).some((each) => each.getProperty("then") !== undefined);
+  const types = await membersOf(await checker.getTypeAtLocation(value));
+  const thens = await Promise.all(
+    types.map((each) => each.getProperty("then")),
+  );
+  return thens.some((each) => each !== undefined);
 }
 
-function isResultIgnored(
+async function isResultIgnored(
   callback: ts.ArrowFunction,
-  checker: ts.TypeChecker,
-): boolean {
-  const expected = checker.getContextualType(callback);
-  const signatures = expected === undefined
-    ? []
-    : membersOf(expected).flatMap((each) => each.getCallSignatures());
-  return signatures.length > 0 &&
-    signatures.every((each) => each.getReturnType().flags & ts.TypeFlags.Void);
+  checker: Checker,
+): Promise<boolean> {
+  const types = await membersOf(await checker.getContextualType(callback));
+  const signatures = await Promise.all(
+    types.map((each) => each.getCallSignatures()),
+  );
+  const results = await Promise.all(
+    signatures.flat().map((each) => each.getReturnType()),
+  );
+  return results.length > 0 &&
+    results.every(({ flags }) => flags & TypeFlags.Void);
 }
 
-function membersOf(type: ts.Type): readonly ts.Type[] {
-  return type.isUnion() ? type.types : [type];
+async function membersOf(type: Type | undefined): Promise<readonly Type[]> {
+  if (type === undefined) return [];
+  return type.isUnionType() ? await type.getTypes() : [type];
 }

@@ -25,7 +25,7 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       # HashiCorp's agent, which the tests talk to, is a package of Debian's.
-      image: node:22-bookworm@sha256:363e1587494626837fa7f9a23bdb453d13b0ff3c67c705c2805cfc69c2d2fad7
+      image: node:26-bookworm@sha256:b7087bc4d973034b30854b378ba107f9fab622b47514cb7e2592e41b8bab8d49
       # Tests make namespaces, mount disks and disturb networks, and leave orphans to reap.
       options: --privileged --init
     # Leaves time for the report after a job has hung for its hour.

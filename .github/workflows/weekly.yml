@@ -77,7 +77,7 @@ jobs:
       - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
         with:
           deno-version: 2.9.6
-      # A newer version does not fail the job. lib/README.md says which are held back, and why.
+      # A newer version does not fail the job.
       - name: List outdated libraries in the summary
         run: deno outdated | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
       - name: Fail if a library has a known vulnerability

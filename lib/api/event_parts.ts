@@ -1,6 +1,5 @@
 /** Sends the payload of an event in parts, since one request has at most 1 MiB. */
 
-import { hexText } from "../kit/bytes.ts";
 import type { RpcEventPart } from "../rpc/requests.ts";
 
 const PART_BYTES = 524_288;
@@ -41,5 +40,5 @@ export async function digestOf(bytes: Uint8Array): Promise<string> {
     "SHA-256",
     bytes as Uint8Array<ArrayBuffer>,
   );
-  return hexText(new Uint8Array(digest));
+  return new Uint8Array(digest).toHex();
 }

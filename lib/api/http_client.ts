@@ -9,7 +9,6 @@
  * Not for: other languages. They need no client; see `docs/reference/http.md`.
  */
 
-import { base64Text } from "../kit/bytes.ts";
 import { fetcherOf } from "../platform/mod.ts";
 import type { PayloadJson } from "../parts/journal/journal.ts";
 import { type MemberResultJson } from "../rpc/member_results.ts";
@@ -325,7 +324,7 @@ function queryOf({ status, name, tags, where }: HttpMemberSelection): string {
 function payloadJson(payload: Payload): PayloadJson {
   return typeof payload === "string"
     ? { payload }
-    : { payload_base64: base64Text(payloadBytes(payload)) };
+    : { payload_base64: payloadBytes(payload).toBase64() };
 }
 
 /** Matches the system error at the end of a message of Deno's `fetch`, which sets no `code`. */

@@ -9,7 +9,6 @@
  * times, and Node's gives up after an outage of 10 s.
  */
 
-import { deferred } from "../kit/deferred.ts";
 import { setPeerTimeout } from "../system/clock.ts";
 import { writeAll } from "../system/io.ts";
 import type { Conn } from "../platform/contract.ts";
@@ -64,7 +63,7 @@ export class RpcCaller {
   readonly #conn: Conn;
   readonly #session = new ClientSession();
   readonly #calls = new Map<bigint, Call>();
-  readonly #closed = deferred<void>();
+  readonly #closed = Promise.withResolvers<void>();
   /** Resolves when all earlier requests have been written; never rejects. */
   #written: Promise<void> = Promise.resolve();
   #isClosed = false;
@@ -144,7 +143,10 @@ export class RpcCaller {
     onRecord?: RecordListener,
   ): { seq: bigint; answer: Promise<Uint8Array | undefined> } {
     const { seq, bytes } = this.#session.startRequest(request, args);
-    const call = { ...deferred<Uint8Array | undefined>(), onRecord };
+    const call = {
+      ...Promise.withResolvers<Uint8Array | undefined>(),
+      onRecord,
+    };
     if (this.#isClosed) call.reject(new Error(CLIENT_CLOSED));
     else {
       this.#calls.set(seq, call);

@@ -8,7 +8,6 @@
  * long, and we format an address for each ping.
  */
 
-import { hexText } from "./bytes.ts";
 import { MISSING_PORT } from "./wording.ts";
 
 /** Where a packet or stream goes: an IP address in text form and a port. */
@@ -27,7 +26,7 @@ export function formatIp(bytes: Uint8Array): string {
     return `${bytes[0]}.${bytes[1]}.${bytes[2]}.${bytes[3]}`;
   }
   if (bytes.length === 0) return "<nil>";
-  if (bytes.length !== 16) return `?${hexText(bytes)}`;
+  if (bytes.length !== 16) return `?${bytes.toHex()}`;
   if (isMapped(bytes)) return bytes.subarray(12).join(".");
   const groups: number[] = [];
   for (let i = 0; i < 16; i += 2) {

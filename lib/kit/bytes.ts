@@ -83,33 +83,6 @@ export function concatBytes(
   return whole;
 }
 
-// Deno's `Uint8Array` has methods for hex and base64, but that of Node 24 does not.
-
-/** Two hex digits for each byte. */
-export function hexText(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += byte.toString(16).padStart(2, "0");
-  return text;
-}
-
-export function base64Text(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += String.fromCharCode(byte);
-  return btoa(text);
-}
-
-/**
- * Decodes base64 leniently. `base64.ts` has a strict decoder, whose errors name the position.
- *
- * @throws {DOMException} if the text is not base64
- */
-export function base64Bytes(text: string): Uint8Array {
-  const characters = atob(text);
-  const bytes = new Uint8Array(characters.length);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = characters.charCodeAt(i);
-  return bytes;
-}
-
 /**
  * Frees the memory of a large array at once, without waiting for the garbage collector. The array
  * and all other views of its buffer must not be used afterwards. Does nothing if the array covers
@@ -122,17 +95,14 @@ export function release(bytes: Uint8Array): void {
 /**
  * Returns the same bytes in an array of another size. The old array must not be used afterwards.
  *
- * The buffer is transferred if possible. It is copied if the array covers only a part of it, and on
- * Node 20, which cannot transfer.
+ * The buffer is transferred if possible. It is copied if the array covers only a part of it.
  */
 export function resized(
   bytes: Uint8Array,
   size: number,
 ): Uint8Array<ArrayBuffer> {
   const buffer = bytes.buffer as ArrayBuffer;
-  if (typeof buffer.transfer === "function" && fillsBuffer(bytes)) {
-    return new Uint8Array(buffer.transfer(size));
-  }
+  if (fillsBuffer(bytes)) return new Uint8Array(buffer.transfer(size));
   const copy = new Uint8Array(size);
   copy.set(bytes.subarray(0, size));
   return copy;

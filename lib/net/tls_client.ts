@@ -126,7 +126,7 @@ async function withTrust<Result>(
 }
 
 function isLoopbackUrl(url: string): boolean {
-  const hostname = URL.canParse(url) ? new URL(url).hostname : "";
+  const hostname = URL.parse(url)?.hostname ?? "";
   return /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
 }
 

@@ -3,7 +3,7 @@
  * present it.
  */
 
-import { base64Text, equalBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
+import { equalBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import { compareText } from "../kit/json_writer.ts";
 import type { QueryReply } from "../serf/output.ts";
 import {
@@ -206,9 +206,9 @@ export function resultJson(result: MemberResult): MemberResultJson {
     state,
     exit_code: result.exitCode ?? null,
     output,
-    ...(!isText(outputBytes) && { output_base64: base64Text(outputBytes) }),
+    ...(!isText(outputBytes) && { output_base64: outputBytes.toBase64() }),
     stderr: result.stderr,
-    ...(stderrBytes && { stderr_base64: base64Text(stderrBytes) }),
+    ...(stderrBytes && { stderr_base64: stderrBytes.toBase64() }),
     truncated: result.isTruncated,
     error: result.error,
     ms: result.ms ?? null,

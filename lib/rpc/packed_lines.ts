@@ -9,7 +9,7 @@
  * record of an unknown type, and skip it.
  */
 
-import { base64Bytes, concatBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
+import { concatBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import type { RpcEventPage } from "./protocol.ts";
 import { yieldToSockets } from "../system/cooperative_scheduler.ts";
 
@@ -124,7 +124,7 @@ export function isWholeRecord(json: string): boolean {
 
 async function linesIn(data: string): Promise<string[]> {
   try {
-    const chunks = chunksOf(base64Bytes(data), CHUNK_BYTES / 8);
+    const chunks = chunksOf(Uint8Array.fromBase64(data), CHUNK_BYTES / 8);
     const bytes = await through(new DecompressionStream(FORMAT), chunks);
     return utf8Text(bytes).trimEnd().split("\n");
   } catch {

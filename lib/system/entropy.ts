@@ -1,6 +1,5 @@
 /** Random numbers from the operating system. */
 
-import { hexText } from "../kit/bytes.ts";
 import { Random } from "../kit/random.ts";
 
 const NONCE_BYTES = 12;
@@ -16,7 +15,7 @@ export function seededRandom(): Random {
 
 /** Returns eight random hex digits that distinguish this run of a program from others. */
 export function newRunId(): string {
-  return hexText(crypto.getRandomValues(new Uint8Array(4)));
+  return crypto.getRandomValues(new Uint8Array(4)).toHex();
 }
 
 /**

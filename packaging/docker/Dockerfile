@@ -1,15 +1,14 @@
 # An image of the agent: docker build -f packaging/docker/Dockerfile -t serf .
 #
-# Everything but the base image comes from the package registries of Debian and npm, so
-# the build also works where only mirrors of these can be reached.
+# Everything but the images of Debian and Node comes from npm's registry, so the build
+# also works where only mirrors can be reached.
 #
 # It is based on Debian because Deno's executables need glibc, and handler scripts need a
 # shell. It needs no init, since the agent reaps orphans itself as process 1.
 
 FROM debian:12-slim@sha256:60eac759739651111db372c07be67863818726f754804b8707c90979bda511df AS debian
 
-FROM debian AS build
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates npm
+FROM node:26-bookworm@sha256:b7087bc4d973034b30854b378ba107f9fab622b47514cb7e2592e41b8bab8d49 AS build
 WORKDIR /deno
 # Has the hashes of Deno, so the same checkout always gives the same program.
 COPY build/deno .

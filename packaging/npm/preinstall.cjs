@@ -13,7 +13,7 @@ const { bringDeno } = require("./bring_deno.cjs");
 // A checkout stays as it is.
 if (!existsSync(".git")) {
   if (platform === "win32") {
-    copyFileSync("packaging/npm/windows.cjs", "packaging/npm/serf");
+    copyFileSync("packaging/npm/windows.mjs", "packaging/npm/serf");
   }
   if (env.npm_config_global === "true") bringDeno();
 }

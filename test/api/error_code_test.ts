@@ -5,7 +5,6 @@ import { HttpClient } from "../../lib/api/http_client.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { Nodes } from "./serf_nodes.ts";
-import { allOf } from "../tools/any_runtime.ts";
 
 Deno.test("an error says that a connection was refused", async () => {
   await using nodes = new Nodes();
@@ -44,7 +43,7 @@ Deno.test("a stream says once that it reaches no agent", async () => {
     using client = new HttpClient({ address });
     const { signal } = stop;
     assert.deepEqual(
-      await allOf(client.watchMembers({}, { signal })),
+      await Array.fromAsync(client.watchMembers({}, { signal })),
       [],
     );
     assert.equal(lines.length, 1);

@@ -4,7 +4,6 @@ import { Responders } from "../../lib/api/responders.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
 import { queryEvent } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
-import { deferred } from "../../lib/kit/deferred.ts";
 
 /** A table of responders, what was answered, and what was reported. */
 function desk() {
@@ -31,7 +30,7 @@ Deno.test("a synchronous responder answers immediately", () => {
 
 Deno.test("a responder may be asynchronous, return bytes, or return nothing", async () => {
   const { responders, answers, reports, ask } = desk();
-  const gate = deferred<string>();
+  const gate = Promise.withResolvers<string>();
   responders.add("slow", () => gate.promise);
   responders.add("bytes", () => Uint8Array.of(0x61));
   responders.add("silent", () => undefined);
@@ -66,7 +65,7 @@ Deno.test("a name can have one responder at a time", () => {
 
 Deno.test("at most 1024 responders run at a time", async () => {
   const { responders, answers, reports, ask } = desk();
-  const gate = deferred<string>();
+  const gate = Promise.withResolvers<string>();
   responders.add("slow", () => gate.promise);
   for (let i = 0; i < 1_030; i++) ask("slow");
   assert.deepEqual(reports, [

@@ -5,8 +5,6 @@ import type { NodeEvent } from "../../lib/api/node_event.ts";
 import { HeldTime } from "../tools/held_time.ts";
 import { until } from "../tools/until.ts";
 import { Nodes, sees, shortText } from "./serf_nodes.ts";
-import { deferred } from "../../lib/kit/deferred.ts";
-import { allOf } from "../tools/any_runtime.ts";
 
 Deno.test("SerfNode.events() has all events after the call, in order, until the end", async () => {
   await using nodes = new Nodes();
@@ -23,7 +21,7 @@ Deno.test("SerfNode.events() has all events after the call, in order, until the 
   await b.leave();
   await sees(a, "a alive", "b left");
   await a.shutdown();
-  assert.deepEqual((await allOf(events)).map(shortText), [
+  assert.deepEqual((await Array.fromAsync(events)).map(shortText), [
     "member-join b",
     "user one 1",
     "user two 2",
@@ -49,7 +47,7 @@ Deno.test("streams of events are independent, filtered, and end with their loop"
   assert.equal((await short.next()).done, true);
   await a.shutdown();
   const texts = async (events: AsyncIterable<NodeEvent>) =>
-    (await allOf(events)).map(shortText);
+    (await Array.fromAsync(events)).map(shortText);
   assert.deepEqual(await texts(all), [
     "user one ",
     "user two ",
@@ -69,7 +67,7 @@ Deno.test("SerfNode.userEvent() refuses long events and has its options", async 
   a.userEvent("a");
   a.userEvent("b", "", { coalesce: true });
   await a.shutdown();
-  const flags = (await allOf(events)).map((event) =>
+  const flags = (await Array.fromAsync(events)).map((event) =>
     event.type === "user" && event.coalesce
   );
   assert.deepEqual(flags, [false, true]);
@@ -174,7 +172,7 @@ Deno.test("a signal gives a query up, and a shutdown ends it", async () => {
   const last = a.query("x", { timeoutMs: 60_000, acks: true }).collect();
   await a.shutdown();
   assert.deepEqual(await last, { acks: ["a"], responses: [] });
-  const names = (await allOf(asked)).map(shortText);
+  const names = (await Array.fromAsync(asked)).map(shortText);
   assert.deepEqual(names, ["query x "], "y was not even asked");
 });
 
@@ -220,7 +218,7 @@ Deno.test("a responder that fails is logged and sends no answer", async () => {
   });
   a.respondTo("long", () => "x".repeat(2_000));
   a.respondTo("number", () => 0.31 as unknown as string);
-  const late = deferred<string>();
+  const late = Promise.withResolvers<string>();
   a.respondTo("late", () => late.promise);
   const collected = Promise.all(
     ["throws", "long", "number", "late"].map((name) =>

@@ -6,7 +6,7 @@ import type { SerfNodeOptions } from "../../lib/api/serf_node_options.ts";
 import { PROFILES } from "../../lib/swim/config.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { isFree, Nodes, sees } from "./serf_nodes.ts";
-import { catchUncaught } from "../tools/any_runtime.ts";
+import { catchUncaught } from "../tools/uncaught.ts";
 
 Deno.test("each invalid option has its own error, and nothing stays open", async () => {
   const { text: bind } = freeAddress();

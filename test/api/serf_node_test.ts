@@ -3,13 +3,11 @@
  * of the engine cover the behaviour of clusters.
  */
 
-import { base64Text } from "../../lib/kit/bytes.ts";
 import assert from "node:assert/strict";
 import { SerfNode } from "../../lib/api/serf_node.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import { isFree, Nodes, sees, shortText } from "./serf_nodes.ts";
-import { allOf } from "../tools/any_runtime.ts";
 
 // --- Life ---------------------------------------------------------------------
 
@@ -94,7 +92,7 @@ Deno.test("SerfNode.shutdown() frees the sockets, resolves `closed`, and may be 
   }
   assert.throws(() => node.userEvent("x"), { name: "StateError" });
   assert.throws(() => node.query("x"), { name: "StateError" });
-  assert.deepEqual(await allOf(node.events()), []);
+  assert.deepEqual(await Array.fromAsync(node.events()), []);
 });
 
 Deno.test("SerfNode is seen as failed after a shutdown without a leave, until forceLeave()", async () => {
@@ -143,7 +141,7 @@ Deno.test("SerfNode closes when the members give its name to another node", asyn
   await impostor.join(a.address);
   assert.equal(await impostor.closed, "nameLost");
   assert.equal(impostor.state, "shutdown");
-  assert.deepEqual(await allOf(events), []);
+  assert.deepEqual(await Array.fromAsync(events), []);
   await impostor.shutdown();
   assert.equal(await impostor.closed, "nameLost");
 });
@@ -204,7 +202,7 @@ Deno.test("SerfNode.join() replays earlier user events only on request", async (
 Deno.test("only nodes with the same key form a cluster, which can change it", async () => {
   await using nodes = new Nodes();
   const key = new Uint8Array(32).fill(7);
-  const [old, fresh] = [key, key.map(() => 2)].map(base64Text) as [
+  const [old, fresh] = [key, key.map(() => 2)].map((key) => key.toBase64()) as [
     string,
     string,
   ];

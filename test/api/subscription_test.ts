@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { Subscription } from "../../lib/api/subscription.ts";
-import { allOf } from "../tools/any_runtime.ts";
 
 type Item = number | { readonly lost: number };
 
@@ -16,7 +15,7 @@ function subscription(
   });
 }
 
-const rest = (items: Subscription<Item>) => allOf(items);
+const rest = (items: Subscription<Item>) => Array.fromAsync(items);
 
 Deno.test("Subscription delivers what was pushed before and after next(), in order", async () => {
   const items = subscription();

@@ -9,16 +9,21 @@ import { checkPrograms, readRecorded } from "../released/releases.ts";
 import { type ManualPrograms, programsOfManual } from "../released/manual.ts";
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
-import ts from "typescript";
+import { ModuleKind, ScriptTarget } from "typescript/async";
 import config from "../../deno.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
 import { writeLibrary } from "../../build/library.ts";
+import { NODE_TYPES } from "../../build/typescript.ts";
 import { SerfNode } from "../../lib/mod.ts";
 import { Cluster } from "../tools/e2e/harness.ts";
 import { Process } from "../tools/process.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
-import { lacksRegistry } from "../tools/fetched.ts";
+import {
+  evalWithPackage,
+  lacksPackages,
+  lacksRegistry,
+} from "../tools/fetched.ts";
+import { typeErrorsOnNode } from "../tools/type_errors.ts";
 import { until } from "../tools/until.ts";
 import {
   copyPackages,
@@ -34,6 +39,8 @@ import { serf } from "./tools.ts";
 const DENO = [Deno.execPath(), "run", "-A", "--unstable-net", "--cached-only"];
 /** Reads the packed file. */
 const CHECKER = ["npm:publint@0.3.25", "--strict"];
+/** The oldest version that the manual promises. TypeScript 7 always reads `exports`. */
+const OLDEST_TYPESCRIPT = "typescript@5.7.3";
 const PROGRAMS = programsOfManual(ROOT);
 const HOURS_AGO = new Date(Date.now() - 7_200_000);
 
@@ -49,9 +56,6 @@ async function pack(folder: string): Promise<string> {
     Deno.mkdirSync(dirname(join(folder, path)), { recursive: true });
     await run(["cp", "-r", join(ROOT, path), join(folder, path)]);
   }
-  // npm 10 runs the script `prepare` despite --ignore-scripts.
-  Deno.mkdirSync(join(folder, "build"));
-  Deno.writeTextFileSync(join(folder, "build/prepare.mjs"), "");
   const { code, stdout, stderr } = await run(
     ["npm", "pack", "--ignore-scripts", "--silent"],
     { cwd: folder },
@@ -80,8 +84,7 @@ async function makeProject(
 }
 
 /** What an editor underlines in the programs, and in the declarations of the package. */
-function errorsIn(folder: string): string[] {
-  const types = new URL(import.meta.resolve("@types/node/package.json"));
+function errorsIn(folder: string): Promise<string[]> {
   const entries = join(folder, "entries.ts");
   const names = Object.keys(config.exports).map((entry) => entry.slice(1));
   Deno.writeTextFileSync(
@@ -89,25 +92,28 @@ function errorsIn(folder: string): string[] {
     names.map((name) => `import "${manifest.name}${name}";\n`).join(""),
   );
   const files = Object.keys(SCENARIOS).map((name) => join(folder, name));
-  const program = ts.createProgram([entries, ...files], {
+  return typeErrorsOnNode([entries, ...files], {
     allowJs: true,
     checkJs: true,
-    noEmit: true,
     strict: false,
-    target: ts.ScriptTarget.ES2022,
-    module: ts.ModuleKind.NodeNext,
-    lib: ["lib.esnext.d.ts", "lib.dom.d.ts", "lib.dom.iterable.d.ts"],
-    types: [dirname(fileURLToPath(types))],
-  });
-  const isOwn = (file?: ts.SourceFile) =>
-    file?.fileName.startsWith(folder) ?? true;
-  // Not in the types of Node, which are many, and lack a package here.
-  return program.getSourceFiles().filter(isOwn)
-    .flatMap((file) => ts.getPreEmitDiagnostics(program, file))
-    .filter(({ file }) => isOwn(file))
-    .map(({ file, messageText }) =>
-      `${file?.fileName}: ${ts.flattenDiagnosticMessageText(messageText, " ")}`
-    );
+    target: ScriptTarget.ES2022,
+    module: ModuleKind.NodeNext,
+    lib: ["lib.esnext.d.ts", "lib.dom.d.ts"],
+  }, (path) => path.startsWith(folder));
+}
+
+/** The declarations that `OLDEST_TYPESCRIPT` finds for an import, without reading `exports`. */
+async function typesForCommonJs(name: string, from: string): Promise<string> {
+  const path = await evalWithPackage(
+    OLDEST_TYPESCRIPT,
+    `import ts from "npm:${OLDEST_TYPESCRIPT}";
+     const options = { moduleResolution: ts.ModuleResolutionKind.Node10 };
+     const found = ts.resolveModuleName(...${
+      JSON.stringify([name, from])
+    }, options, ts.sys);
+     console.log(found.resolvedModule?.resolvedFileName);`,
+  );
+  return path.trim();
 }
 
 /** A program of the page that runs. */
@@ -417,22 +423,21 @@ Deno.test("the packed library works on each runtime", async (test) => {
       assert.equal(code, 0, stdout + stderr);
     },
   });
-  await test.step("an editor finds no mistake in the programs", () => {
-    assert.deepEqual(errorsIn(project.path), []);
+  await test.step("an editor finds no mistake in the programs", async () => {
+    assert.deepEqual(await errorsIn(project.path), []);
   });
-  await test.step("TypeScript finds the types without reading `exports`, as for CommonJS", () => {
-    const options = { moduleResolution: ts.ModuleResolutionKind.Node10 };
-    for (const [entry, source] of Object.entries(config.exports)) {
-      const name = manifest.name + entry.slice(1);
-      const { resolvedModule } = ts.resolveModuleName(
-        name,
-        project.at("user.ts"),
-        options,
-        ts.sys,
-      );
-      const types = source.slice(1).replace(/\.ts$/, ".d.ts");
-      assert.ok(resolvedModule?.resolvedFileName.endsWith(types), name);
-    }
+  await test.step({
+    name:
+      "TypeScript finds the types without reading `exports`, as for CommonJS",
+    ignore: await lacksPackages(OLDEST_TYPESCRIPT),
+    async fn() {
+      for (const [entry, source] of Object.entries(config.exports)) {
+        const name = manifest.name + entry.slice(1);
+        const found = await typesForCommonJs(name, project.at("user.ts"));
+        const types = source.slice(1).replace(/\.ts$/, ".d.ts");
+        assert.ok(found.endsWith(types), name);
+      }
+    },
   });
   await test.step("programs of the last release work with it", async () => {
     using outsider = tempFolder({
@@ -443,13 +448,12 @@ Deno.test("the packed library works on each runtime", async (test) => {
       }),
     });
     await makeProject(outsider.path, packed);
-    const types = new URL(".", import.meta.resolve("@types/node/package.json"));
     Deno.mkdirSync(outsider.at("node_modules/@types"));
     // Deno does not follow a link out of the project here.
     await run([
       "cp",
       "-r",
-      fileURLToPath(types),
+      NODE_TYPES,
       outsider.at("node_modules/@types/node"),
     ]);
     await checkPrograms(outsider.path);
@@ -461,7 +465,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
   await test.step("the programs do what the page says", () =>
     // Each runtime has some; `npm_test.ts` has the same program on all.
     playAll(packed, PROGRAMS, [DENO, ...others]));
-  for (const name of ["Deno", "Node 20"] as const) {
+  for (const name of ["Deno", "Node 26.0"] as const) {
     await test.step({
       name: `the programs in the manual of the last release work on ${name}`,
       ignore: name !== "Deno" && !HAS_RUN_TIMES,

@@ -5,7 +5,6 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import ts from "typescript";
 import { RpcClient } from "../../lib/client.ts";
 import {
   DENO_NAMES,
@@ -170,27 +169,17 @@ async function outputOf(
   return stdout;
 }
 
-/** Compiles a file of the checkout, as the build of a user's project would. */
-function compiled(path: string): string {
-  return ts.transpileModule(read(path), {
-    compilerOptions: {
-      target: ts.ScriptTarget.ES2022,
-      module: ts.ModuleKind.ESNext,
-    },
-  }).outputText;
-}
-
-/** Runs the programs of the last release. */
+/** Runs the programs of the last release. The runtime removes their types. */
 async function runRelease(
   runTime: RunTime,
   project: Folder,
 ): Promise<void> {
-  const names = project.write("deno_names.js", compiled(DENO_NAMES));
+  const names = project.write("deno_names.ts", read(DENO_NAMES));
   const program = await pathOf(runTime);
   const runOne = async (path: string, ...args: string[]): Promise<void> => {
     const script = project.write(
-      path.replace(/ts$/, "js"),
-      withDenoNames(compiled(`test/released/${LAST_RELEASE}/${path}`), names),
+      path,
+      withDenoNames(read(`test/released/${LAST_RELEASE}/${path}`), names),
     );
     await outputOf([program, script, ...args], project);
   };
@@ -225,7 +214,7 @@ Deno.test({
       );
     }
 
-    for (const name of ["Node 20", "Bun"] as const) {
+    for (const name of ["Node 26.0", "Bun"] as const) {
       await t.step(
         `the programs of the last release on ${name}`,
         () => runRelease(name, project),

@@ -63,7 +63,7 @@ Deno.test({
     });
     Deno.symlinkSync(clone, place);
     const { code, stderr } = await run([
-      await pathOf("Node 20"),
+      await pathOf("Node 26.0"),
       join(ROOT, "build/prepare.mjs"),
     ], {
       cwd: clone,
@@ -95,7 +95,7 @@ Deno.test({
     Deno.chmodSync(npx, 0o755);
     const PATH = `${folder.path}:${Deno.env.get("PATH")}`;
     const built = await run(
-      [await pathOf("Node 20"), join(ROOT, "build/prepare.mjs")],
+      [await pathOf("Node 26.0"), join(ROOT, "build/prepare.mjs")],
       { cwd: place, env: { npm_command: "exec", PATH } },
     );
     assert.deepEqual(built, { code: 0, stdout: "", stderr: "" });
@@ -221,7 +221,7 @@ testCluster(
       if (!HAS_RUN_TIMES) return;
       await step("on Windows, a program for Node starts it", async () => {
         const place = join(project, "node_modules", manifest.name);
-        const node = await pathOf("Node 20");
+        const node = await pathOf("Node 26.0");
         const asWindows =
           'Object.defineProperty(process, "platform", { value: "win32" })';
         const [, script = ""] = manifest.scripts.preinstall.split(" ");

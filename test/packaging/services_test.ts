@@ -192,11 +192,12 @@ Deno.test({
 });
 
 // `docker/docker_test.ts` builds the image, but substitutes its base and its build stage.
-Deno.test("the Dockerfile downloads one pinned image, and the pinned Deno", () => {
+Deno.test("the Dockerfile downloads two pinned images, and the pinned Deno", () => {
   const text = read("packaging/docker/Dockerfile");
-  const [base = "", ...others] = text.match(/^FROM .*/gm) ?? [];
+  const [base = "", build = "", ...others] = text.match(/^FROM .*/gm) ?? [];
   assert.match(base, /@sha256:[\da-f]{64} AS debian$/);
-  for (const line of others) assert.match(line, /^FROM debian( AS \w+)?$/);
+  assert.match(build, /^FROM node:26-\w+@sha256:[\da-f]{64} AS build$/);
+  assert.deepEqual(others, ["FROM debian"]);
   assert.match(text, /^COPY build\/deno \.$/m);
 });
 

@@ -92,12 +92,14 @@ Deno.test({
       "cluster.js": CLUSTER,
     });
     const { path } = folder;
-    const sources = writeScripts(ROOT, [RUNNER, ...TESTS.flat()], path);
-    for (const source of sources) {
-      if (!source.startsWith("test/") || source === DENO_NAMES) continue;
-      const script = source.replace(/ts$/, "js");
-      const names = folder.at(DENO_NAMES.replace(/ts$/, "js"));
-      folder.write(script, withDenoNames(folder.read(script), names));
+    const scripts = writeScripts(ROOT, [RUNNER, ...TESTS.flat()], path);
+    const names = DENO_NAMES.replace(/ts$/, "js");
+    for (const script of scripts) {
+      if (!script.startsWith("test/") || script === names) continue;
+      folder.write(
+        script,
+        withDenoNames(folder.read(script), folder.at(names)),
+      );
     }
     folder.write("test/tools/e2e/ports.js", PORTS);
     copyPackages(path);
@@ -110,7 +112,7 @@ Deno.test({
     await t.step(
       "each process of Node's cluster has its own ports",
       async () => {
-        const program = [await pathOf("Node 20"), folder.at("cluster.js")];
+        const program = [await pathOf("Node 26.0"), folder.at("cluster.js")];
         const { code, stderr } = await run(program);
         assert.equal(code, 0, stderr);
       },

@@ -4,8 +4,6 @@
  * `comesTrue` is the only loop. `until` and `untilTrue` turn its "no" into a failure.
  */
 
-import { deferred } from "../../lib/kit/deferred.ts";
-
 /**
  * How long anything may take before it counts as never, ms. What gossip missed
  * comes with the next exchange of state, within two of its intervals; the longest
@@ -42,7 +40,7 @@ export async function comesTrue(
   let lookedMs = performance.now();
   while (!await isSo()) {
     if (leftMs < 0) return false;
-    const nextLook = deferred<unknown>();
+    const nextLook = Promise.withResolvers<unknown>();
     const timer = setTimeout(nextLook.resolve, everyMs);
     wakeUp?.().then(nextLook.resolve);
     await nextLook.promise;

@@ -3,7 +3,6 @@
 import dgram from "node:dgram";
 import { once } from "node:events";
 import net from "node:net";
-import { deferred } from "../../kit/deferred.ts";
 import type {
   NetAddress,
   TcpConn,
@@ -42,7 +41,7 @@ class Arrivals<T> {
     const first = this.#waiting.shift();
     if (first !== undefined) return Promise.resolve(first);
     if (this.#isClosed) return Promise.reject(closedError());
-    this.#taker = deferred();
+    this.#taker = Promise.withResolvers();
     return this.#taker.promise;
   }
 

@@ -1,13 +1,6 @@
-/** Helpers for tests that also run on Node 20 and Bun, in place of globals that those lack. */
+/** Catches uncaught errors in tests that also run on Node and Bun. */
 
 import process from "node:process";
-
-/** The same as `Array.fromAsync`. */
-export async function allOf<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
-  const found: Item[] = [];
-  for await (const item of items) found.push(item);
-  return found;
-}
 
 /**
  * Passes the message of each uncaught error to `onError`, and keeps the process running.

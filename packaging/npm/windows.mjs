@@ -4,15 +4,15 @@
  * program, so Node waits for the end of Deno.
  */
 
-const { spawn } = require("node:child_process");
-const { existsSync, readFileSync, rmSync } = require("node:fs");
-const { tmpdir } = require("node:os");
-const { join } = require("node:path");
-const process = require("node:process");
-const { bringDeno } = require("./bring_deno.cjs");
+import { spawn } from "node:child_process";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { bringDeno } from "./bring_deno.cjs";
 
-const PROGRAM = join(__dirname, "../../dist/npm/program");
-const DENO = join(__dirname, "../../build/deno/node_modules");
+const PROGRAM = join(import.meta.dirname, "../../dist/npm/program");
+const DENO = join(import.meta.dirname, "../../build/deno/node_modules");
 
 function fail(reason) {
   console.error(`serf: ${reason}`);
@@ -36,7 +36,7 @@ const failure = join(PROGRAM, "../failure.txt");
 if (existsSync(failure)) {
   console.error(readFileSync(failure, "utf8"));
   // Otherwise the next call would find the package there, and not build it.
-  const own = join(__dirname, "../..");
+  const own = join(import.meta.dirname, "../..");
   if (own.includes("_npx")) rmSync(own, { recursive: true });
   fail("the program could not be built. The reason is above");
 }
