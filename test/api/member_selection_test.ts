@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { isSelected } from "../../lib/api/member_selection.ts";
 import type { MemberSelection } from "../../lib/api/member_selection.ts";
-import { member } from "../tools/fake_agent.ts";
+import { member } from "../tools/samples.ts";
 
 const MEMBERS = [
   member("web1", { tags: { role: "web" } }),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { ReceivedQuery } from "../../lib/api/node_event.ts";
 import { Responders } from "../../lib/api/responders.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
-import { queryEvent } from "../tools/fake_agent.ts";
+import { queryEvent } from "../tools/samples.ts";
 import { until } from "../tools/until.ts";
 
 /** A table of responders, what was answered, and what was reported. */

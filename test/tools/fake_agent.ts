@@ -6,7 +6,7 @@ import { loadEndpoints } from "../../lib/parts/list.ts";
 import type { DoctorReport } from "../../lib/parts/why/check.ts";
 import { rolesOf } from "../../lib/parts/why/diagnosis.ts";
 import type { WhyReport } from "../../lib/parts/why/report.ts";
-import { type HostPort, parseIp } from "../../lib/kit/address.ts";
+import type { HostPort } from "../../lib/kit/address.ts";
 import { Journal } from "../../lib/parts/journal/journal.ts";
 import type { LogLevel } from "../../lib/kit/log.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
@@ -44,67 +44,15 @@ import type {
   RpcSeedsReport,
 } from "../../lib/rpc/protocol.ts";
 import type { RpcEventPart, RpcTagChanges } from "../../lib/rpc/requests.ts";
-import type { QueryEvent, SerfEvent, UserEvent } from "../../lib/serf/event.ts";
+import type { QueryEvent, SerfEvent } from "../../lib/serf/event.ts";
 import type { KeyReport } from "../../lib/serf/output.ts";
 import { NO_KEY_REPORT } from "../../lib/serf/query/key_manager.ts";
 import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
 import type { CoordinateRecord } from "../../lib/wire/serf_messages.ts";
 import type { CertificateInUse } from "../../lib/parts/certificate.ts";
+import { member } from "./samples.ts";
 
-/** A query without a deadline. */
-export function queryEvent(given: Partial<QueryEvent> = {}): QueryEvent {
-  return {
-    type: "query",
-    ltime: 1n,
-    id: 7,
-    name: "load",
-    payload: new Uint8Array(0),
-    sourceNode: "n1",
-    sourceAddr: Uint8Array.of(127, 0, 0, 1),
-    sourcePort: 7946,
-    relayFactor: 0,
-    deadlineMs: Infinity,
-    ...given,
-  };
-}
-
-export function userEvent(given: Partial<UserEvent> = {}): UserEvent {
-  return {
-    type: "user",
-    ltime: 1n,
-    name: "deploy",
-    coalesce: false,
-    payload: new Uint8Array(0),
-    ...given,
-  };
-}
-
-/** A member with the usual protocol numbers. */
-export function member(
-  name: string,
-  given: {
-    readonly ip?: string;
-    readonly port?: number;
-    readonly status?: MemberStatus;
-    readonly tags?: Readonly<Record<string, string>>;
-  } = {},
-): Member {
-  const ip = given.ip ?? "127.0.0.1";
-  return {
-    name,
-    addr: parseIp(ip) as Uint8Array,
-    ip,
-    port: given.port ?? 7946,
-    tags: new Map(Object.entries(given.tags ?? {})),
-    status: given.status ?? "alive",
-    protocolMin: 1,
-    protocolMax: 5,
-    protocolCur: 2,
-    delegateMin: 2,
-    delegateMax: 5,
-    delegateCur: 5,
-  };
-}
+export { member, queryEvent, userEvent } from "./samples.ts";
 
 /**
  * A member as a list has it.
