@@ -45,7 +45,7 @@ export const FLEET: Readonly<Record<string, Page>> = {
         `${
           knows(0, "drain=yes")
         } && ! ${NIGHT} && cat mail /var/log/cleanup.log &&
-        [ $(wc -l < mail) = 1 ] && grep 'web2 ok' /var/log/cleanup.log`,
+        [ $(wc -l < mail) = 1 ] && grep 'cleanup: web1 failed' mail && grep 'web2 ok' /var/log/cleanup.log`,
       ),
       "serf drain",
       "true" + on(
