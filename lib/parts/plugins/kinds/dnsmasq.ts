@@ -116,7 +116,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
           const reason = isOldVersion
             ? `dnsmasq ${version} forgets names only when it gets SIGHUP`
             : await server.difference();
-          const step = isOldVersion ? undefined : await setupStep();
+          // A wrong pid file must be named. Only the advice on root gives way to the setup.
+          const needsRoot = (cause as PluginError).step !== undefined;
+          const step = needsRoot && !isOldVersion
+            ? await setupStep()
+            : undefined;
           if (reason && step) throw new PluginError(reason, { step });
           const text = `${reason}. ${(cause as Error).message}`;
           throw new PluginError(text, { cause });
