@@ -18,10 +18,10 @@ export function silentResult(
   query: QueryMessage,
   copy: Copy | undefined,
 ): WholeResult {
-  if (copy !== undefined && "why" in copy) {
+  if (copy?.why !== undefined) {
     return bareResult("no-answer", `cannot send it the file: ${copy.why}`);
   }
-  if (copy !== undefined && copy.kind !== "sent") {
+  if (copy?.state === "pending") {
     return bareResult("no-answer", "the file has not reached it in time");
   }
   return query.filters.some(isVerbatimFilter)

@@ -16,6 +16,9 @@
  * | fetching          | the query ends, or the member fails or leaves | `incomplete` |
  * | any other         | the member fails or leaves                    | `no-answer`  |
  *
+ * A silent member whose query travels over a stream is awaited while `file_query.ts` tries to send
+ * it, whatever the response timeout is.
+ *
  * A member that fails may only be partitioned. If it is running or fetching, or has got a lease, it
  * has `RETURN_MS` to come back.
  *
@@ -348,6 +351,7 @@ export class ResultCollector {
   #onAck(member: Awaited, kind: "received" | "foreign"): void {
     if (member.phase.kind !== "silent") return;
     this.#core.metrics.queryAcks.add();
+    this.#options.streamed?.cancel(member.name);
     member.phase = { kind };
   }
 
@@ -417,12 +421,11 @@ export class ResultCollector {
       tries === 0 && kind === "received";
     const isAbsent = this.#noteAbsence(member) !== undefined;
     const mayHaveBegun = isActive || member.firstLeaseMs !== undefined;
-    const copy = kind === "silent"
-      ? this.#options.streamed?.copyOf(name)?.kind
-      : undefined;
+    const copy = kind === "silent" ? this.#followCopy(member) : undefined;
     const isGivenUp = isAbsent && !(mayHaveBegun && this.#mayReturn(name)) ||
-      copy === "unreachable" ||
-      !isActive && isDoneRetrying && this.#hasResponseTimedOut;
+      copy === "failed" ||
+      copy !== "awaited" && !isActive && isDoneRetrying &&
+        this.#hasResponseTimedOut;
     // While results keep arriving, this result may be in the same queue. A retransmission request
     // would duplicate it.
     const { nowMs } = this.#core;
@@ -433,12 +436,36 @@ export class ResultCollector {
       this.#conclude(member, this.#substitute(member));
     } else if (copy !== undefined) {
       // A member that has its copy repeats its lease request by itself.
-      if (copy === "sent" || copy === "broken") member.tries++;
       member.timer.set(nowMs + this.#retryMs);
     } else if (kind === "foreign" || kind === "fetching" || backsOff) {
       this.#pause(member);
     } else this.#enqueue(member);
     this.#proceed();
+  }
+
+  /**
+   * Has the copy of a silent member sent again if it is time for that.
+   *
+   * @returns `unconfirmed` if the member may be running the query without a lease, and `undefined`
+   *   if it gets no copy
+   */
+  #followCopy(
+    member: Awaited,
+  ): "awaited" | "failed" | "unconfirmed" | undefined {
+    const { query, streamed } = this.#options;
+    const copy = streamed?.copyOf(member.name);
+    if (copy === undefined) return undefined;
+    if (copy.state === "unreachable") return "failed";
+    if (copy.state === "pending" || member.tries++ < QUICK_TRIES) {
+      return "awaited";
+    }
+    if (streamed?.resend(member.name)) {
+      member.tries = 0;
+      return "awaited";
+    }
+    return copy.state === "sent" && !needsLease(this.#core, query, member.name)
+      ? "unconfirmed"
+      : "failed";
   }
 
   #pause(member: Awaited): void {
@@ -584,8 +611,7 @@ export class ResultCollector {
     if (member.phase.kind !== "silent") return undefined;
     // A silent member has had no lease, and gets none after its result.
     const { query, streamed } = this.#options;
-    const copy = streamed?.copyOf(member.name)?.kind;
-    const cannotRun = copy === "queued" || copy === "unreachable" ||
+    const cannotRun = streamed?.copyOf(member.name)?.sends === 0 ||
       needsLease(this.#core, query, member.name);
     return cannotRun ? false : undefined;
   }

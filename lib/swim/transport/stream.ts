@@ -38,10 +38,8 @@ export interface OutboundRequest {
   closed?(): void;
 }
 
-/** Called when the stream of a user message has ended. */
-export type SendListener = (
-  failure: { readonly isDialed: boolean; readonly why: string } | undefined,
-) => void;
+/** Called when the stream of a user message has ended, with the reason if it has failed. */
+export type SendListener = (why: string | undefined) => void;
 
 /**
  * Called when the peer or the network ends a stream that was kept open.

@@ -143,7 +143,7 @@ export class Streams {
           message.kind === "error" ? message.text : "unexpected answer",
         ),
       closed: () => onEnd(undefined),
-      failed: ({ isDialed }, why) => onEnd({ isDialed, why }),
+      failed: (_stream, why) => onEnd(why),
     }, nowMs + config.profile.streamTimeoutMs);
   }
 
