@@ -114,6 +114,8 @@ export interface JournalStreamOptions {
   readonly needsSnapshot?: boolean;
   /** Whether the client may answer queries. It then counts as a responder while it reads. */
   readonly mayAnswer: boolean;
+  /** Whether to skip a query whose file is no longer in memory. Otherwise it has the file's digest. */
+  readonly needsPayload?: boolean;
   /** Whether an event is still worth sending. By default all are. */
   isCurrent?(event: NonNullable<JournalRecord["event"]>): boolean;
 }
@@ -146,7 +148,10 @@ export function readEvents(
       const { event } = record;
       if (event === undefined || !isEventWanted(filters, event)) return;
       if (isCurrent !== undefined && !isCurrent(event)) return;
-      return eventStreamRecords.of(record, () => toEventStreamRecord(record));
+      const whole = journal.withPayload(record);
+      if (whole === undefined && options.needsPayload) return;
+      const sent = whole ?? record;
+      return eventStreamRecords.of(sent, () => toEventStreamRecord(sent));
     },
     gap(lost, first) {
       const to = journal.idOf(first + lost - 1);

@@ -17,11 +17,16 @@
  * is killed has shown them no record that its next run lacks. Without a disk
  * nothing survives the agent, and they get each record immediately.
  *
+ * A query with a file is recorded with the file's size and digest, because a few
+ * files would push out all other records. Only the newest files stay in memory,
+ * for the programs that answer queries over HTTP.
+ *
  * On disk, one record or several consecutive ones may be compressed into a
  * single "packed" line (`lib/rpc/packed_lines.ts`). A client that can unpack
  * such lines gets them as they are, which saves the agent that work.
  */
 
+import { createHash } from "node:crypto";
 import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import { parseDurationOrDays } from "../../kit/duration.ts";
 import { monotonicMs } from "../../system/clock.ts";
@@ -47,6 +52,10 @@ export const RECENT_MAX = 1_024;
  * is kept however long it is.
  */
 export const RECENT_LENGTH_MAX = 1_048_576;
+/** A longer payload fits into no gossip packet, bytes. */
+const GOSSIPED_BYTES_MAX = 1_400;
+/** How many files of queries are kept in memory. */
+const FILES_MAX = 16;
 /** The estimated length of a record without its strings, and of each member in it. */
 const OVERHEAD_LENGTH = 100;
 /**
@@ -78,6 +87,14 @@ const CURSOR = /^([0-9a-f]{8})-(\d{1,15})$/;
 export interface JournalRecord extends StoredRecord {
   /** The event; absent in notes, such as the start of the agent. */
   readonly event?: SerfEvent | undefined;
+  /** Present if the event is a query, and lacks its payload; see `Journal.withPayload`. */
+  readonly file?: FileFields | undefined;
+}
+
+/** The fields that replace the payload of a query with a file. */
+interface FileFields {
+  readonly payload_bytes: number;
+  readonly payload_sha256: string;
 }
 
 /** A record that is not a Serf event, such as a change by an operator. */
@@ -99,14 +116,15 @@ class RecentRecord implements JournalRecord {
     readonly atMs: number,
     readonly event: SerfEvent | undefined,
     readonly note: Note | undefined,
+    readonly file?: FileFields,
   ) {}
 
   get json(): string {
-    const { id, atMs, event, note } = this;
+    const { id, atMs, event, note, file } = this;
     return this.#json ??= JSON.stringify({
       id,
       at: timeText(atMs),
-      ...(event === undefined ? note : eventFields(event)),
+      ...(event === undefined ? note : eventFields(event, file)),
     });
   }
 
@@ -160,6 +178,8 @@ export interface JournalOptions {
   steadyMs?(): number;
   /** The storage on disk; absent if the journal is kept only in memory. */
   readonly disk?: JournalDisk | undefined;
+  /** The setting `query_size_limit`. A payload within this limit is never taken for a file. */
+  readonly queryBytesMax?: number | undefined;
 }
 
 export class Journal {
@@ -176,6 +196,8 @@ export class Journal {
   readonly #recent: RecentRecord[] = [];
   /** The estimated length of the JSON of all records in `#recent`. */
   #recentLength = 0;
+  /** The newest queries with a file, with their payloads, by number. */
+  readonly #files = new Map<number, JournalRecord>();
   #newest: number;
   readonly #readers = new Set<() => void>();
   #wakeTimer: ReturnType<typeof setTimeout> | undefined;
@@ -253,6 +275,11 @@ export class Journal {
     return this.#recent[number - this.oldest]?.event;
   }
 
+  /** A record with its whole payload; `undefined` if its file is no longer in memory. */
+  withPayload(record: JournalRecord): JournalRecord | undefined {
+    return record.file === undefined ? record : this.#files.get(record.number);
+  }
+
   // --- Writing --------------------------------------------------------------
 
   addEvent(event: SerfEvent): void {
@@ -266,7 +293,9 @@ export class Journal {
   #add(event: SerfEvent | undefined, note: Note | undefined): void {
     const number = ++this.#newest;
     const id = `${this.#run}-${number}`;
-    const record = new RecentRecord(number, id, this.now(), event, note);
+    const record = this.#withoutFile(
+      new RecentRecord(number, id, this.now(), event, note),
+    );
     this.#ages.add(number, record.atMs);
     this.#recent.push(record);
     this.#recentLength += record.length;
@@ -278,6 +307,24 @@ export class Journal {
     }
     this.#options.disk?.write(record);
     this.#wake();
+  }
+
+  /** Moves the file of a query to `#files`, and returns other records as they are. */
+  #withoutFile(record: RecentRecord): RecentRecord {
+    const { number, id, atMs, event } = record;
+    const { queryBytesMax = 0 } = this.#options;
+    const bytesMax = Math.max(queryBytesMax, GOSSIPED_BYTES_MAX);
+    if (event?.type !== "query" || event.payload.length <= bytesMax) {
+      return record;
+    }
+    this.#files.set(number, record);
+    const [oldest = number] = this.#files.keys();
+    if (this.#files.size > FILES_MAX) this.#files.delete(oldest);
+    const bare = { ...event, payload: EMPTY_BYTES };
+    return new RecentRecord(number, id, atMs, bare, undefined, {
+      payload_bytes: event.payload.length,
+      payload_sha256: createHash("sha256").update(event.payload).digest("hex"),
+    });
   }
 
   // --- Reading --------------------------------------------------------------
@@ -542,14 +589,22 @@ export function payloadBytes(
   return payload === undefined ? EMPTY_BYTES : utf8Bytes(payload);
 }
 
-function eventFields(event: SerfEvent): Readonly<Record<string, unknown>> {
+function eventFields(
+  event: SerfEvent,
+  file: FileFields | undefined,
+): Readonly<Record<string, unknown>> {
   const { type } = event;
   if (isMemberEvent(event)) {
     return { type, members: event.members.map(eventMemberJson) };
   }
   const { name, ltime, payload } = event;
   // Lamport times count events, so they stay far below 2^53.
-  const shared = { type, name, ltime: Number(ltime), ...payloadJson(payload) };
+  const shared = {
+    type,
+    name,
+    ltime: Number(ltime),
+    ...file ?? payloadJson(payload),
+  };
   return type === "user"
     ? { ...shared, coalesce: event.coalesce }
     : { ...shared, from: event.sourceNode };

@@ -1,0 +1,74 @@
+/** The files of `serf query -file` stay out of the journal, but reach the programs that answer. */
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import type { HttpPortAgent } from "../../../lib/parts/http/endpoint.ts";
+import { readEvents } from "../../../lib/parts/http/journal_reader.ts";
+import { Journal } from "../../../lib/parts/journal/journal.ts";
+import { QUERY_FILE_BYTES_MAX } from "../../../lib/wire/query_results.ts";
+
+const FILE = "x".repeat(QUERY_FILE_BYTES_MAX);
+
+function journalOf(
+  payloads: readonly string[],
+  queryBytesMax = 1_024,
+): Journal {
+  const journal = new Journal({ now: () => 0, queryBytesMax });
+  for (const [id, payload] of payloads.entries()) {
+    journal.addEvent({
+      type: "query",
+      ltime: BigInt(id),
+      id,
+      name: "job",
+      payload: new TextEncoder().encode(payload),
+      sourceNode: "a",
+      sourceAddr: Uint8Array.of(127, 0, 0, 1),
+      sourcePort: 7946,
+      relayFactor: 0,
+      deadlineMs: Infinity,
+    });
+  }
+  return journal;
+}
+
+async function recordsOf(journal: Journal): Promise<Record<string, unknown>[]> {
+  const { records } = await journal.read({ since: "", max: 1_000, waitMs: 0 });
+  return records.map((json) => JSON.parse(json));
+}
+
+Deno.test("the journal has the size and digest of a file, so files push no record out", async () => {
+  const records = await recordsOf(journalOf(["v1", ...Array(100).fill(FILE)]));
+  assert.equal(records.length, 101);
+  assert.equal(records[0]?.payload, "v1");
+  const { payload, payload_bytes, payload_sha256 } = records[100] ?? {};
+  assert.deepEqual([payload, payload_bytes, payload_sha256], [
+    undefined,
+    FILE.length,
+    createHash("sha256").update(FILE).digest("hex"),
+  ]);
+});
+
+Deno.test("the journal keeps each payload that an ordinary query can have", async () => {
+  for (const [bytes, limit] of [[1_400, 1_024], [4_000, 4_096]] as const) {
+    const payload = "x".repeat(bytes);
+    const [record] = await recordsOf(journalOf([payload], limit));
+    assert.equal(record?.payload, payload);
+  }
+});
+
+Deno.test("a program that answers over HTTP gets a query with its file, or not at all", async () => {
+  const journal = journalOf(Array(20).fill(FILE));
+  const agent = { journal } as unknown as HttpPortAgent;
+  const payloads = async (needsPayload: boolean): Promise<unknown[]> => {
+    const records = await readEvents(agent, {
+      filters: [{ type: "query", name: "" }],
+      lastId: journal.idOf(0),
+      mayAnswer: false,
+      needsPayload,
+    }).take();
+    return records.map(({ json }) => JSON.parse(json).payload);
+  };
+  const newest = Array(16).fill(FILE);
+  assert.deepEqual(await payloads(true), newest);
+  assert.deepEqual(await payloads(false), [...Array(4), ...newest]);
+});
