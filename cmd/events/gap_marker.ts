@@ -29,6 +29,10 @@ export function isCursor(since: string): boolean {
   return /^[0-9a-f]{8}-\d+$/.test(since);
 }
 
+function runOf(cursor: string): string | undefined {
+  return cursor.split("-")[0];
+}
+
 export class GapMarker {
   /** The id of the last record that the reader has; `undefined` before the first. */
   #lastId: string | undefined;
@@ -47,7 +51,8 @@ export class GapMarker {
    * Returns where to begin reading. An agent without an event log on disk refuses the cursors of its
    * earlier runs; the reader then gets a gap, and all that the agent has.
    *
-   * @throws {RpcRefusedError} if an agent with an event log refuses the cursor
+   * @throws {RpcRefusedError} if an agent with an event log refuses the cursor, or if the cursor
+   *   is from the agent's current run
    */
   async findStart(): Promise<string> {
     const { client, since } = this;
@@ -59,6 +64,7 @@ export class GapMarker {
       if (!(error instanceof RpcRefusedError)) throw error;
       const page = await client.readEvents({ since: "now" }).catch(() => {});
       if (page?.inMemorySince === undefined) throw error;
+      if (runOf(page.next) === runOf(since)) throw error;
       this.terminal.err(
         `Warning: the agent has no records from the run of the cursor ${since}. ` +
           "With -event-log=DIR it keeps them after a restart.\n",

@@ -46,11 +46,13 @@ export function prepareOutputDir(dir: string): void {
  * Writes a file for each result. A member without output gets an empty file, so that the output of
  * an earlier query is not mistaken for its result.
  *
+ * @param away the members that were not asked. Their files are removed, for the same reason
  * @returns the paths by member, and the first error
  */
 export function writeOutputs(
   dir: string,
   results: readonly MemberResult[],
+  away: readonly string[],
 ): { paths: ReadonlyMap<string, string>; error: string | undefined } {
   const paths = new Map<string, string>();
   let error: string | undefined;
@@ -58,20 +60,33 @@ export function writeOutputs(
     const path = pathIn(dir, outputNameOf(node));
     try {
       // Writing to an existing link would change a file outside the directory.
-      removeIfPresent(path);
-      Deno.writeFileSync(path, outputBytes, { createNew: true });
+      const mode = removeIfPresent(path);
+      const options = { createNew: true, ...(mode !== undefined && { mode }) };
+      Deno.writeFileSync(path, outputBytes, options);
       paths.set(node, path);
     } catch (cause) {
       error ??= fileErrorText("write", path, cause);
     }
   }
+  for (const node of away) {
+    const path = pathIn(dir, outputNameOf(node));
+    try {
+      removeIfPresent(path);
+    } catch (cause) {
+      error ??= fileErrorText("remove", path, cause);
+    }
+  }
   return { paths, error };
 }
 
-function removeIfPresent(path: string): void {
+/** @returns the permissions, if it was a regular file */
+function removeIfPresent(path: string): number | undefined {
   try {
+    const { isFile, mode } = Deno.lstatSync(path);
     Deno.removeSync(path);
+    return isFile && mode !== null ? mode & 0o777 : undefined;
   } catch (error) {
     if (!isSystemError(error, "ENOENT")) throw error;
+    return undefined;
   }
 }

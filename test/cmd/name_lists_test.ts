@@ -92,6 +92,7 @@ Deno.test("a list of names selects its members, or runs nothing", async (t) => {
         ["-where=name=w1\r|w-2\r|zürich1", /no member "w1\\r", "w-2\\r"/],
         ["-where=name=w1|zürich1|w9", /no member w9\n/],
         ["-where=name=w.*|db1.eu", /no member db1\.eu\n/],
+        ["-where=name==w1", /only operators are = and !=: write 'name=w1'/],
         [file("w1\nw.*\n"), /no member w\.\*\n/],
         [file("\r\n# none\n"), /lists no member/],
         [file(Buffer.from("zürich1\n", "latin1")), /save the file as UTF-8/],

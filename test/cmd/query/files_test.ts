@@ -5,7 +5,8 @@
  */
 
 import assert from "node:assert/strict";
-import { outputNameOf } from "../../../cmd/query/output_dir.ts";
+import { outputNameOf, writeOutputs } from "../../../cmd/query/output_dir.ts";
+import type { MemberResult } from "../../../lib/rpc/member_results.ts";
 import { QUERY_FILE_BYTES_MAX } from "../../../lib/wire/query_results.ts";
 import { TestAgent } from "../../agent/test_agent.ts";
 import { NOBODY, serf } from "../../tools/command.ts";
@@ -25,6 +26,21 @@ Deno.test("outputNameOf() gives each member a file of its own in the directory",
     assert.match(name, /^(?!NUL$)[^-./\\:\0][^/\\:\0]*$/);
     assert.ok(new TextEncoder().encode(name).length <= 255);
   }
+});
+
+Deno.test("writeOutputs() keeps a file's mode, and no old output of a member that has left", () => {
+  using folder = tempFolder({ a: "old", away: "old", other: "old" });
+  Deno.chmodSync(folder.at("a"), 0o660);
+  const result = {
+    node: "a",
+    outputBytes: Uint8Array.of(0x78),
+  } as MemberResult;
+  const { error } = writeOutputs(folder.path, [result], ["away", "new"]);
+  assert.equal(error, undefined);
+  assert.equal(folder.read("a"), "x");
+  assert.equal((Deno.statSync(folder.at("a")).mode ?? 0) & 0o777, 0o660);
+  const names = [...Deno.readDirSync(folder.path)].map(({ name }) => name);
+  assert.deepEqual(names.sort(), ["a", "other"]);
 });
 
 for (const clusterName of ["", "named"]) {
