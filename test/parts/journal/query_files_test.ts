@@ -66,7 +66,9 @@ Deno.test("a program that answers over HTTP gets a query with its file, or not a
       mayAnswer: false,
       needsPayload,
     }).take();
-    return records.map(({ json }) => JSON.parse(json).payload);
+    return (records ?? []).map(({ json }) =>
+      JSON.parse(json as string).payload
+    );
   };
   const newest = Array(16).fill(FILE);
   assert.deepEqual(await payloads(true), newest);

@@ -157,7 +157,7 @@ Deno.test("a member for which the link is too slow fails with that reason, long 
 Deno.test("frozen members do not delay the file for the others", () => {
   const cluster = new ResultCluster(40, { seed: 1 });
   const { sim } = cluster;
-  for (let i = 1; i <= 10; i++) sim.pause(sim.node(i), HOUR_MS);
+  for (let i = 1; i <= 10; i++) sim.pause(sim.node(i));
   let runs = 0;
   sim.after(200, () => runs = cluster.runs.length);
   assert.equal(failures(cluster, HOUR_MS).rows?.length, 10);
