@@ -67,16 +67,19 @@ Deno.test("serf why explains why it cannot answer", async () => {
     "This agent records no observations; see the setting 'facts'\n";
   assert.equal((await why(a, "a")).stdout, `Error explaining: ${keepsNone}`);
   await using b = await TestAgent.start("b");
-  assert.deepEqual(await why(b, "nosuch"), {
-    code: 1,
-    stdout: "Error explaining: There is no member 'nosuch'\n",
-    stderr: "",
-  });
-  assert.deepEqual(await why(b, "bb"), {
-    code: 1,
-    stdout: "Error explaining: There is no member 'bb'. Did you mean 'b'?\n",
-    stderr: "",
-  });
+  for (
+    const [name, hint] of [["nosuch", ""], [
+      "bb",
+      ". Did you mean 'b'?",
+    ]] as const
+  ) {
+    const text = `Error explaining: There is no member '${name}'${hint}\n`;
+    assert.deepEqual(await why(b, name), {
+      code: 1,
+      stdout: text,
+      stderr: text,
+    });
+  }
   assert.match((await why(b)).stdout, /^A node must be specified\n/);
   assert.match((await why(b, "a", "b")).stdout, /^Too many command line/);
 });
