@@ -8,7 +8,7 @@ import { Random } from "../../lib/kit/random.ts";
 import { evalWithPackage } from "../../test/tools/fetched.ts";
 
 /** It brings all of Babel, so it is not in `deno.lock`. */
-export const STRYKER = "@stryker-mutator/instrumenter@10.1.1";
+export const STRYKER = "@stryker-mutator/instrumenter@10.3.0";
 
 /** What remains changes conditions, comparisons and statements. Most strings are only wording. */
 const EXCLUDED = [

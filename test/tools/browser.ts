@@ -2,7 +2,7 @@
 
 import { fetched } from "./fetched.ts";
 
-export const PLAYWRIGHT = "playwright-core@1.66.0";
+export const PLAYWRIGHT = "playwright-core@1.66.1";
 
 type Pattern = string | RegExp;
 

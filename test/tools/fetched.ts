@@ -16,7 +16,7 @@ const UNREACHABLE = /error sending request/;
 /**
  * The address of a file in a package.
  *
- * @param packed such as `playwright-core@1.66.0`, as in `fetched.lock`
+ * @param packed such as `playwright-core@1.66.1`, as in `fetched.lock`
  * @throws {Error} when the package cannot be fetched
  */
 export async function fetched(packed: string, path: string): Promise<URL> {
