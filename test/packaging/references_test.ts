@@ -238,6 +238,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "A template of a plug-in": [
     "parts/plugins/kinds/template/parser.ts TEMPLATE_MAX",
   ],
+  "A payload from": ["wire/query_results.ts QUERY_FILE_BYTES_MAX"],
   "Time to render": [
     "parts/plugins/kinds/template/limits.ts RENDER_MS_MAX",
     "parts/plugins/kinds/template/limits.ts MEMBER_MS_MAX",
