@@ -7,6 +7,9 @@ import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { arch, platform } from "node:process";
 import { fileURLToPath } from "node:url";
+// Deno downloads only the packages that are imported, and resolving a path is no import.
+import "@types/node/package.json" with { type: "json" };
+import "typescript/package.json" with { type: "json" };
 
 /** The path of the compiler's executable. */
 export const COMPILER: string = join(
