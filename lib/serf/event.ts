@@ -57,6 +57,12 @@ export interface QueryEvent {
    * @internal
    */
   readonly isVerbatim?: true;
+  /**
+   * Present if the payload is a file.
+   *
+   * @internal
+   */
+  readonly isFile?: true;
 }
 
 /** Everything that reaches the application. */

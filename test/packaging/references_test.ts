@@ -239,6 +239,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "parts/plugins/kinds/template/parser.ts TEMPLATE_MAX",
   ],
   "A payload from": ["wire/query_results.ts QUERY_FILE_BYTES_MAX"],
+  "Members to which one query": ["serf/query/file_query.ts STREAMS_MAX"],
   "Time to render": [
     "parts/plugins/kinds/template/limits.ts RENDER_MS_MAX",
     "parts/plugins/kinds/template/limits.ts MEMBER_MS_MAX",

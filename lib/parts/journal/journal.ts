@@ -178,8 +178,6 @@ export interface JournalOptions {
   steadyMs?(): number;
   /** The storage on disk; absent if the journal is kept only in memory. */
   readonly disk?: JournalDisk | undefined;
-  /** The setting `query_size_limit`. A payload within this limit is never taken for a file. */
-  readonly queryBytesMax?: number | undefined;
 }
 
 export class Journal {
@@ -312,11 +310,8 @@ export class Journal {
   /** Moves the file of a query to `#files`, and returns other records as they are. */
   #withoutFile(record: RecentRecord): RecentRecord {
     const { number, id, atMs, event } = record;
-    const { queryBytesMax = 0 } = this.#options;
-    const bytesMax = Math.max(queryBytesMax, GOSSIPED_BYTES_MAX);
-    if (event?.type !== "query" || event.payload.length <= bytesMax) {
-      return record;
-    }
+    if (event?.type !== "query" || !event.isFile) return record;
+    if (event.payload.length <= GOSSIPED_BYTES_MAX) return record;
     this.#files.set(number, record);
     const [oldest = number] = this.#files.keys();
     if (this.#files.size > FILES_MAX) this.#files.delete(oldest);

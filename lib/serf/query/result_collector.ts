@@ -459,13 +459,13 @@ export class ResultCollector {
     if (copy.state === "pending" || member.tries++ < QUICK_TRIES) {
       return "awaited";
     }
-    if (streamed?.resend(member.name)) {
-      member.tries = 0;
-      return "awaited";
+    // It may have run the query and restarted since, and would then run a second copy too.
+    if (copy.state === "sent" && !needsLease(this.#core, query, member.name)) {
+      return "unconfirmed";
     }
-    return copy.state === "sent" && !needsLease(this.#core, query, member.name)
-      ? "unconfirmed"
-      : "failed";
+    if (!streamed?.resend(member.name)) return "failed";
+    member.tries = 0;
+    return "awaited";
   }
 
   #pause(member: Awaited): void {

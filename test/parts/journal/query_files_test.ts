@@ -11,9 +11,9 @@ const FILE = "x".repeat(QUERY_FILE_BYTES_MAX);
 
 function journalOf(
   payloads: readonly string[],
-  queryBytesMax = 1_024,
+  isFile = true,
 ): Journal {
-  const journal = new Journal({ now: () => 0, queryBytesMax });
+  const journal = new Journal({ now: () => 0 });
   for (const [id, payload] of payloads.entries()) {
     journal.addEvent({
       type: "query",
@@ -26,6 +26,7 @@ function journalOf(
       sourcePort: 7946,
       relayFactor: 0,
       deadlineMs: Infinity,
+      ...(isFile && { isFile }),
     });
   }
   return journal;
@@ -48,10 +49,10 @@ Deno.test("the journal has the size and digest of a file, so files push no recor
   ]);
 });
 
-Deno.test("the journal keeps each payload that an ordinary query can have", async () => {
-  for (const [bytes, limit] of [[1_400, 1_024], [4_000, 4_096]] as const) {
+Deno.test("the journal keeps a small file, and any payload of an ordinary query", async () => {
+  for (const [bytes, isFile] of [[1_400, true], [50_000, false]] as const) {
     const payload = "x".repeat(bytes);
-    const [record] = await recordsOf(journalOf([payload], limit));
+    const [record] = await recordsOf(journalOf([payload], isFile));
     assert.equal(record?.payload, payload);
   }
 });
