@@ -49,6 +49,22 @@ Deno.test("both manifests describe the same package", () => {
   }
 });
 
+Deno.test("packing imports the compiler and its types, so that an empty cache gets them", async () => {
+  const { stdout } = await run([
+    Deno.execPath(),
+    "info",
+    "--json",
+    join(ROOT, "build/npm.ts"),
+  ], { cwd: ROOT });
+  const modules: { specifier: string }[] = JSON.parse(stdout).modules;
+  for (const name of ["typescript", "@types/node"]) {
+    assert.ok(
+      modules.some(({ specifier }) => specifier.startsWith(`npm:/${name}@`)),
+      name,
+    );
+  }
+});
+
 Deno.test({
   name: "a global installation from a git address keeps what npm has filled in",
   ignore: !HAS_RUN_TIMES,
