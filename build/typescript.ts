@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { arch, platform } from "node:process";
 import { fileURLToPath } from "node:url";
 // Deno downloads only the packages that are imported, and resolving a path is no import.
-import "@types/node/package.json" with { type: "json" };
+import "node-types/package.json" with { type: "json" };
 import "typescript/package.json" with { type: "json" };
 
 /** The path of the compiler's executable. */
@@ -22,7 +22,7 @@ export const COMPILER: string = join(
 
 /** The directory of `@types/node`. */
 export const NODE_TYPES: string = dirname(
-  fileURLToPath(import.meta.resolve("@types/node/package.json")),
+  fileURLToPath(import.meta.resolve("node-types/package.json")),
 );
 
 /**
