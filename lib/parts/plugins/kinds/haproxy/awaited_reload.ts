@@ -54,6 +54,7 @@ function differenceOf(
       return `has the weight ${actual.initialWeight}, not ${weight}, and an agent check`;
     }
   }
+  if (backend === undefined || backend.doubt !== undefined) return undefined;
   const port = wantedCheckPort(server, actual);
   if (port === undefined || hasStartedWith(server, observed)) return undefined;
   return `is checked at the port ${actual.checkPort || actual.port}, ` +

@@ -139,6 +139,26 @@ testWithHaproxy(
   ["default-server ssl verify none"],
 );
 
+testWithHaproxy(
+  "the port of a check stays if it comes from a file that cannot be read",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    const port = haproxy.serve("health");
+    haproxy.edit("defaults\n", `defaults\n    default-server port ${port}\n`);
+    const file = await splitFiles(haproxy, { isRelative: true });
+    const entry = entryFor(haproxy, { file, slots: 2 });
+    await using plugin = await PluginBench.start(entry, [a()]);
+    await until(
+      "the slots",
+      () => /server .*2 /.test(Deno.readTextFileSync(file)),
+    );
+    await haproxy.reload();
+    await plugin.inStep();
+    const ports = await haproxy.ask("show servers state");
+    assert.equal(ports.split(` ${port} - `).length - 1, 2, ports);
+  },
+);
+
 /** Moves the frontend and the backend into a file of a second directory, and returns its path. */
 async function splitFiles(
   haproxy: HaproxyBench,
