@@ -374,13 +374,15 @@ export function durationForm(text: string): string {
  */
 export function parsePairs(
   texts: readonly string[],
-  errorText = "Invalid tag:",
+  errorText?: string,
 ): Map<string, string> {
   const pairs = new Map<string, string>();
   for (const text of texts) {
     const equals = text.indexOf("=");
     if (equals <= 0) {
-      throw new FlagError(`${errorText} '${text}'`, "Write KEY=VALUE.");
+      throw errorText === undefined
+        ? new FlagError(`Invalid tag: '${text}'`, "Write KEY=VALUE.")
+        : new FlagError(`${errorText} '${text}'`);
     }
     pairs.set(text.slice(0, equals), text.slice(equals + 1));
   }

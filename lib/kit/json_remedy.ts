@@ -152,8 +152,9 @@ function afterValue({ text, at, opened, lastText }: JsonParseFailure): string {
 
 function surplusComma({ text, at }: JsonParseFailure): string {
   const comma = previous(text, at);
-  return text.charAt(comma) === ","
-    ? `an extra comma in line ${lineAt(text, comma)}`
+  const line = lineAt(text, comma);
+  return text.charAt(comma) === "," && line !== lineAt(text, at)
+    ? `an extra comma in line ${line}`
     : "an extra comma";
 }
 

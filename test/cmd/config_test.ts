@@ -99,7 +99,7 @@ Deno.test("serf config explains errors before it begins", async () => {
     ],
     [
       ["push", "-batch=50%", "app", file],
-      "'50%' is neither a number of members",
+      "-batch takes a number of members",
     ],
   ];
   for (const [args, complaint] of cases) {

@@ -109,6 +109,7 @@ Deno.test("excluding drained or critical members is quiet while there are none",
   };
   assert.equal(await stderrOf("drain!=yes"), "");
   assert.equal(await stderrOf("check!=critical.*"), "");
+  assert.match(await stderrOf("drain=yes"), /'drain' is not set on any member/);
   assert.match(await stderrOf("drian!=yes"), /excludes no member/);
 });
 

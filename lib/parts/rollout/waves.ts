@@ -15,7 +15,7 @@ export function batchSize(batch: string, total: number): number {
     : Math.ceil(total * Number(part) / Number(whole));
   if (part === "" || !(size >= 1) || Number(part) > Number(whole ?? Infinity)) {
     throw new SyntaxError(
-      `'${batch}' is neither a number of members nor a share such as 1/3`,
+      `-batch takes a number of members, or a share such as 1/3, not '${batch}'`,
     );
   }
   return Math.min(size, total);

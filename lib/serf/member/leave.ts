@@ -39,11 +39,6 @@ import type { OwnIntents } from "./own_intent.ts";
 import { LEAVE_TIMEOUT } from "../../kit/wording.ts";
 
 /**
- * The same text as in HashiCorp's Serf, whose version 0.9.4 fails a leave with this error. Later
- * releases only log it.
- */
-
-/**
  * The shortest and longest pause between the acks for the intent and the departure, ms. Within this
  * range the pause is twice as long as the acks took, because other members may be as busy as those
  * that sent them.
