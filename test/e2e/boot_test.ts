@@ -146,7 +146,7 @@ Deno.test({
 
 Deno.test({
   name:
-    "after the wait, an agent has its new settings, and takes a second network unless a seed has IPv6",
+    "after the wait, an agent has its new settings, and takes a second network only for seeds without IPv6",
   ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
@@ -159,6 +159,7 @@ Deno.test({
       [lan, "10.8.0.1", /10\.8\.0\.2:/, /^ok: No other/],
       [lan, "[fd00::99]", /\[fd00::3\]:/, /To use 10\.8/],
       [DOCKER_BRIDGE, "10.8.0.1", /\[fd00::4\]:/, /172\.17\.0\.1\. To keep/],
+      [lan, "", /\[fd00::5\]:/, /To use 10\.8/],
     ] as const;
     await Promise.all(cases.map(async ([commands, seed, address, said], i) => {
       const machine = network.add(`web${i}`);
@@ -167,7 +168,7 @@ Deno.test({
       Deno.writeTextFileSync(file, "{}");
       const agent = boot(machine, [
         `-config-file=${file}`,
-        `-retry-join=${seed}`,
+        ...seed === "" ? [] : [`-retry-join=${seed}`],
       ]);
       await agent.says(WAITING);
       agent.signal("SIGSTOP");
@@ -185,6 +186,26 @@ Deno.test({
         said,
       );
     }));
+  },
+});
+
+Deno.test({
+  name: "an IPv6 address that comes during the wait is kept beside a later VPN",
+  ignore: lacksUptimes(),
+  async fn() {
+    await using network = new Network();
+    const web = network.add("web");
+    web.ip("addr add fe80::2/64 dev eth0 nodad");
+    const agent = boot(web, ["-retry-join=[fd00::99]"]);
+    await agent.says(WAITING);
+    web.ip("addr add fd00::2/64 dev eth0 nodad");
+    // Nothing shows when the agent has looked, which it does every 5 s.
+    await new Promise((resolve) => setTimeout(resolve, 15_000));
+    web.ip("link add name vpn up type bridge", "addr add 10.8.0.2/24 dev vpn");
+    await untilTrue("the wait ends", () => agent.stdout.includes(READY), {
+      withinMs: 180_000,
+    });
+    assert.equal(await addressOf(web, "web"), "[fd00::2]:7946");
   },
 });
 
@@ -239,6 +260,9 @@ Deno.test({
     await assertStartsAtOnce(boot(web, ["-bind=[::]"]));
     await assertStartsAtOnce(boot(web, ["-advertise=[fd00::2]"]));
     await assertStartsAtOnce(boot(network.add("db", { host: 3 })));
+    const routed = network.add("routed");
+    routed.ip("addr add 10.1.0.2/32 dev lo");
+    await assertStartsAtOnce(boot(routed));
     const later = { through: withUptime(3_600) };
     await assertStartsAtOnce(web.start(["agent"], later));
 
@@ -325,9 +349,22 @@ Deno.test({
     assert.match(said, /^warn: .* fd00::2, but a start would now choose 10\./);
 
     await agent.kill();
-    await start(`-bind=${/"bind": "(.*)"/.exec(said)?.[1]}`);
+    const [, flag, value] = /set "(\w+)": "(.*)"/.exec(said) ?? [];
+    await start(`-${flag}=${value}`);
     assert.equal(await addressOf(web, "web"), "[fd00::2]:7946");
     assert.doesNotMatch(await reachableCheck(web), /a start would/);
+
+    // It must still reach the members that advertise IPv4.
+    const db = network.add("db");
+    db.ip(
+      "addr add 10.0.0.3/24 dev eth0",
+      "addr add fd00::3/64 dev eth0 nodad",
+    );
+    await boot(db, ["-join=[fd00::1]"]).ready();
+    await untilTrue("db answers pings over UDP", async () => {
+      const { stdout } = await web.run([...SERF, "why", "db"]);
+      return /^db is healthy/.test(stdout) || stdout;
+    }, { everyMs: 500, explain: network.explain });
   },
 });
 
