@@ -26,7 +26,6 @@
  * such lines gets them as they are, which saves the agent that work.
  */
 
-import { createHash } from "node:crypto";
 import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import { parseDurationOrDays } from "../../kit/duration.ts";
 import { monotonicMs } from "../../system/clock.ts";
@@ -315,6 +314,8 @@ export class Journal {
     this.#files.set(number, record);
     const [oldest = number] = this.#files.keys();
     if (this.#files.size > FILES_MAX) this.#files.delete(oldest);
+    // It is loaded only now, because it takes several MB.
+    const { createHash } = process.getBuiltinModule("node:crypto");
     const bare = { ...event, payload: EMPTY_BYTES };
     return new RecentRecord(number, id, atMs, bare, undefined, {
       payload_bytes: event.payload.length,
