@@ -100,12 +100,17 @@ Deno.test({
     try {
       // The runtime of `deno compile` aborts at such an argument, before the program runs.
       if (!IS_COMPILED) {
-        for (const command of ["event", "query"]) {
+        const advice = {
+          event: "",
+          query:
+            "    To send a payload of any bytes, use 'serf query -results -file=FILE NAME'\n",
+        };
+        for (const command of ["event", "query"] as const) {
           assert.deepEqual(
             await runScript(
               `${serf} ${command} ${rpc} deploy "$(printf 'v1\\377')"`,
             ),
-            [1, `Argument 4 ("v1\ufffd") ${rule}`],
+            [1, `Argument 4 ("v1\ufffd") ${rule}${advice[command]}`],
           );
         }
         assert.deepEqual(
