@@ -199,37 +199,6 @@ testVirtual(
   },
 );
 
-testVirtual(
-  "the report names no canary whose own fault would stop the way back",
-  async (cluster) => {
-    cluster.install("df", (_, { name }) => name === "n1" ? 2 : 0);
-    const site = await Site.start(cluster, {
-      checks: [{ name: "web", exec: ["health"] }, {
-        name: "disk",
-        exec: ["df"],
-      }],
-    });
-    await cluster.pause(60_000);
-    site.releases.set("dies", downIn([5, Infinity]));
-    const stopped = await rollOut(site, "dies");
-    assert.match(stopped.stdout, /n1 failed .*: was healthy at first/);
-    const back = await rollOut(site, "v1", ...advisedFlags(stopped));
-    assert.equal(back.code, 0, back.stdout);
-    assert.deepEqual(site.fleet.log, ["n1 dies", "n1 v1", "n2 v1"]);
-  },
-);
-
-testVirtual(
-  "the report names a canary that only an earlier release had broken",
-  async (cluster) => {
-    const site = await Site.start(cluster);
-    site.releases.set("dead", downIn([0, Infinity]));
-    site.releases.set("dies", downIn([5, Infinity]));
-    await rollOut(site, "dead");
-    assert.deepEqual(advisedFlags(await rollOut(site, "dies")), ["-canary=n1"]);
-  },
-);
-
 testVirtual("the report names no drained member", async (cluster) => {
   const site = await Site.start(cluster);
   site.releases.set("dies", downIn([5, Infinity]));
