@@ -146,7 +146,7 @@ Deno.test({
 
 Deno.test({
   name:
-    "after the wait, an agent has its new settings, and takes a second network only for seeds without IPv6",
+    "after the wait, an agent has its new settings, and takes a second network only for a cluster without IPv6",
   ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
@@ -159,15 +159,26 @@ Deno.test({
       [lan, "10.8.0.1", /10\.8\.0\.2:/, /^ok: No other/],
       [lan, "[fd00::99]", /\[fd00::3\]:/, /To use 10\.8/],
       [DOCKER_BRIDGE, "10.8.0.1", /\[fd00::4\]:/, /172\.17\.0\.1\. To keep/],
-      [lan, "", /\[fd00::5\]:/, /To use 10\.8/],
+      [lan, "", /\[fd00::5\]:/, /To use 10\.8/, "[fd00::5]"],
+      [lan, "", /10\.8\.0\.2:/, /^ok: No other/, "10.8.0.2"],
+      [lan, "", /10\.8\.0\.2:/, /^ok: No other/],
     ] as const;
-    await Promise.all(cases.map(async ([commands, seed, address, said], i) => {
+    await Promise.all(cases.map(async (each, i) => {
+      const [commands, seed, address, said, formerHost] = each;
       const machine = network.add(`web${i}`);
       machine.ip(`addr add fd00::${i + 2}/64 dev eth0 nodad`);
       const file = folder.at(`${i}.json`);
       Deno.writeTextFileSync(file, "{}");
+      const snapshot = folder.at(`${i}.snapshot`);
+      if (formerHost !== undefined) {
+        Deno.writeTextFileSync(
+          snapshot,
+          `alive: web${i} ${formerHost}:7946\n# owner: "web${i}"\nleave\n`,
+        );
+      }
       const agent = boot(machine, [
         `-config-file=${file}`,
+        `-snapshot=${snapshot}`,
         ...seed === "" ? [] : [`-retry-join=${seed}`],
       ]);
       await agent.says(WAITING);
@@ -365,6 +376,29 @@ Deno.test({
       const { stdout } = await web.run([...SERF, "why", "db"]);
       return /^db is healthy/.test(stdout) || stdout;
     }, { everyMs: 500, explain: network.explain });
+  },
+});
+
+Deno.test({
+  name: "doctor's advice keeps the address of an agent with an interface",
+  ignore: lacksUptimes(),
+  async fn() {
+    await using network = new Network();
+    const [lb, web] = [network.add("lb"), ipv6Machine(network)];
+    lb.ip("addr add fd00::1/64 dev eth0 nodad");
+    await boot(lb, ["-bind=[::]"]).ready();
+    const args = ["agent", "-node=web", "-join=[fd00::1]", "-iface=eth0"];
+    const later = { through: withUptime(3_600) };
+    const agent = web.start(args, later);
+    await agent.ready();
+    web.ip("addr add 10.0.0.2/24 dev eth0");
+    const said = await reachableCheck(web);
+    const [, flag, value] = /set "(\w+)": "(.*)"/.exec(said) ?? [];
+
+    await agent.kill();
+    await web.start([...args, `-${flag}=${value}`], later).ready();
+    assert.match(web.mustRun("ss", "-Hlnu"), /\[fd00::2\]:7946/);
+    assert.equal(await addressOf(web, "web"), "[fd00::2]:7946");
   },
 });
 
