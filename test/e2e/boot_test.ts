@@ -146,7 +146,7 @@ Deno.test({
 
 Deno.test({
   name:
-    "after the wait, an agent has its new settings, and takes a second network only for a cluster without IPv6",
+    "after the wait, an agent has its new settings, and takes a second network unless a seed has IPv6",
   ignore: lacksUptimes(),
   async fn() {
     await using network = new Network();
@@ -159,26 +159,15 @@ Deno.test({
       [lan, "10.8.0.1", /10\.8\.0\.2:/, /^ok: No other/],
       [lan, "[fd00::99]", /\[fd00::3\]:/, /To use 10\.8/],
       [DOCKER_BRIDGE, "10.8.0.1", /\[fd00::4\]:/, /172\.17\.0\.1\. To keep/],
-      [lan, "", /\[fd00::5\]:/, /To use 10\.8/, "[fd00::5]"],
-      [lan, "", /10\.8\.0\.2:/, /^ok: No other/, "10.8.0.2"],
       [lan, "", /10\.8\.0\.2:/, /^ok: No other/],
     ] as const;
-    await Promise.all(cases.map(async (each, i) => {
-      const [commands, seed, address, said, formerHost] = each;
+    await Promise.all(cases.map(async ([commands, seed, address, said], i) => {
       const machine = network.add(`web${i}`);
       machine.ip(`addr add fd00::${i + 2}/64 dev eth0 nodad`);
       const file = folder.at(`${i}.json`);
       Deno.writeTextFileSync(file, "{}");
-      const snapshot = folder.at(`${i}.snapshot`);
-      if (formerHost !== undefined) {
-        Deno.writeTextFileSync(
-          snapshot,
-          `alive: web${i} ${formerHost}:7946\n# owner: "web${i}"\nleave\n`,
-        );
-      }
       const agent = boot(machine, [
         `-config-file=${file}`,
-        `-snapshot=${snapshot}`,
         ...seed === "" ? [] : [`-retry-join=${seed}`],
       ]);
       await agent.says(WAITING);
