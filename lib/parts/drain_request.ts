@@ -151,6 +151,25 @@ export async function warningsBefore(
   return critical.length === 0 ? [] : [criticalWarning(node, critical)];
 }
 
+/** Whether the request would begin or end a drain, or give it another reason. */
+export async function changesDrain(
+  client: DrainClient,
+  { node, isDraining, reason }: DrainRequest,
+): Promise<boolean> {
+  const stats = await client.stats();
+  const own = stats.get("agent")?.get("name") ?? "";
+  const member = await findMember(client, node ?? own);
+  if (!member?.service.isDraining) return isDraining;
+  // A rollout sets the same tag. HashiCorp's agent has no report, and no rollout drains it.
+  const { isByOperator = true, rollout } =
+    (member.name === own
+      ? reportIn(stats)
+      : await askForReport(client, member.name, "", 1)) ?? {};
+  if (!isDraining) return isByOperator || rollout === undefined;
+  return !isByOperator ||
+    (reason !== "" && reason !== member.tags.get(DRAIN_REASON_TAG));
+}
+
 /** Whether another member says that it would refuse a drain. */
 export async function refusesDrains(
   client: DrainClient,

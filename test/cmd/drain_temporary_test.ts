@@ -83,7 +83,11 @@ testVirtual(
           (await at.serf("drain", "-format=json", ...flags, "w1")).stdout,
         );
       assert.equal((await jsonOf()).temporary, true);
-      assert.deepEqual(await jsonOf("-undo"), { node: "w1", draining: false });
+      assert.deepEqual(await jsonOf("-undo"), {
+        node: "w1",
+        draining: false,
+        changed: true,
+      });
     }
   },
 );

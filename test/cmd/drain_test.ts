@@ -5,7 +5,7 @@ import { TestAgent } from "../agent/test_agent.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { tempFolder } from "../tools/folder.ts";
-import { until } from "../tools/until.ts";
+import { until, untilTrue } from "../tools/until.ts";
 
 async function drain(
   agent: TestAgent,
@@ -82,7 +82,7 @@ Deno.test("serf drain marks the agent itself, and another one if it consents", a
   assert.equal(drainTag(a, "a"), "yes");
   assert.deepEqual(await drain(a, "-undo", "-format=json", "a"), [
     0,
-    '{\n  "node": "a",\n  "draining": false\n}\n',
+    '{\n  "node": "a",\n  "draining": false,\n  "changed": true\n}\n',
   ]);
   assert.equal(drainTag(a, "a"), undefined);
 
@@ -165,4 +165,32 @@ Deno.test("serf drain speaks of traffic only if it has waited for the load balan
     "a is drained, and no plug-in has it in a list\n",
     "a gets traffic again\n",
   ]);
+});
+
+Deno.test("serf drain says whether it has changed anything", async () => {
+  await using a = await TestAgent.start("a");
+  await using b = await TestAgent.start("b", { allowDrain: true });
+  await b.agent.join([a.gossipAddress], false);
+  const steps = [
+    [["-undo"], false],
+    [[], true],
+    [[], false],
+    [["-reason=disk"], true],
+    [["-reason=disk"], false],
+    [[], false],
+    [["-undo"], true],
+    [["-undo"], false],
+  ] as const;
+  const tagsAt = async (agent: TestAgent, name: string): Promise<string> =>
+    (await serf(["members", `-name=${name}`], { agent })).stdout;
+  for (const [name, member] of [["a", a], ["b", b]] as const) {
+    for (const [args, changed] of steps) {
+      const [, text] = await drain(a, "-format=json", ...args, name);
+      assert.equal(JSON.parse(text).changed, changed, `${name} ${args}`);
+      await untilTrue(
+        "the tags arrive",
+        async () => await tagsAt(a, name) === await tagsAt(member, name),
+      );
+    }
+  }
 });

@@ -110,6 +110,7 @@ testVirtual(
     assert.deepEqual(JSON.parse(stdout), {
       node: "w1",
       draining: true,
+      changed: true,
       lists: [{ agent: "lb1", name: "plug-in servers-file" }],
       unmanaged: [],
       ignored: [],
