@@ -6,8 +6,10 @@ import {
   type Agent,
   type Cluster,
   type Kind,
+  runCli,
   testCluster,
 } from "../tools/e2e/harness.ts";
+import { tempFolder } from "../tools/folder.ts";
 
 /** An agent with a file of its own, which can be changed. */
 class Reloadable {
@@ -256,5 +258,99 @@ testCluster(
       await agent.succeed("ours", "reload"),
       /^Warning: .* cannot run: \.\/no-such-script\.sh does not exist$/m,
     );
+  },
+);
+
+testCluster(
+  "a reload fails once if a flag overrides a changed token",
+  async (cluster) => {
+    const file = cluster.writeFile("token.json", "{}");
+    const agent = await cluster.start({
+      kind: "ours",
+      name: "n1",
+      rpcAuth: "old-token-0123456789",
+      extraArgs: [`-config-file=${file}`],
+    });
+    Deno.writeTextFileSync(file, '{ "rpc_auth": "new-token-0123456789" }');
+    const { code, stdout } = await agent.command("ours", "reload");
+    assert.equal(code, 1, stdout);
+    assert.match(stdout, /^Error reloading: .*'rpc_auth'.* flag -rpc-auth /);
+    await agent.succeed("ours", "reload");
+  },
+);
+
+testCluster(
+  "a reload by a service without a token has the agent's result",
+  async (cluster) => {
+    using folder = tempFolder();
+    const env = { RUNTIME_DIRECTORY: folder.path };
+    const file = cluster.writeFile("service.json", "{}");
+    const start = (kind: Kind): Promise<Agent> =>
+      cluster.start({
+        kind,
+        name: kind,
+        rpcAuth: "secret",
+        env,
+        extraArgs: [`-config-file=${file}`],
+      });
+    const reload = async (agent: Agent, text: string): Promise<string> => {
+      Deno.writeTextFileSync(file, text);
+      const { code, stdout } = await runCli("ours", [
+        "reload",
+        `-rpc-addr=${agent.rpc.text}`,
+        `-pid=${agent.process.pid}`,
+      ], { env });
+      return `${code} ${stdout}`;
+    };
+    const ours = await start("ours");
+    const signalled = /^0 .*\nSent a SIGHUP/;
+    assert.match(await reload(ours, '{ "label": "x" }'), /^1 .*label affects/);
+    assert.match(
+      await reload(ours, "{"),
+      /^1 Error reloading: .*service\.json/,
+    );
+    assert.match(await reload(ours, '{ "tags": { "a": "b" } }'), signalled);
+    assert.match(await ours.succeed("ours", "members"), /a=b/);
+
+    // The file is that of another process.
+    assert.match(await reload(await start("hashicorp"), "{}"), signalled);
+
+    Deno.mkdirSync(folder.at("reload.json.new"));
+    assert.match(await reload(ours, "{}"), /^1 .*reload\.json has no result/);
+  },
+);
+
+testCluster(
+  "an old copy of the keyring file fails reloads, and doctor after a restart",
+  async (cluster) => {
+    const oldKey = new Uint8Array(32).fill(7).toBase64();
+    const copy = (): string =>
+      cluster.writeFile("copied-keys.json", JSON.stringify([oldKey]));
+    const extraArgs = [`-keyring-file=${copy()}`];
+    const start = () => cluster.start({ kind: "ours", name: "n1", extraArgs });
+    let agent = await start();
+    const said = async (...args: [string, ...string[]]): Promise<string> => {
+      const { code, stdout } = await agent.command(
+        "ours",
+        args[0],
+        args.slice(1),
+      );
+      return `${code} ${stdout.replaceAll(/\s+/g, " ")}`;
+    };
+    assert.match(await said("keys", "-rotate"), /^0 /);
+    assert.match(await said("reload"), /^0 /);
+
+    copy();
+    assert.match(await said("reload"), /^1 .*has removed\. The agent keeps/);
+    assert.ok(!(await said("keys", "-list")).includes(oldKey));
+
+    await agent.process.kill();
+    agent = await start();
+    assert.match(await said("reload"), /^1 .*and the agent uses it/);
+    assert.match(await said("doctor"), /^2 .*rotation has removed.*-new=KEY/);
+
+    assert.match(await said("keys", "-rotate", `-new=${oldKey}`), /^0 /);
+    assert.match(await said("reload"), /^0 /);
+    assert.doesNotMatch(await said("doctor"), /rotation/);
   },
 );

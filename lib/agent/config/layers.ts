@@ -117,19 +117,22 @@ function surelyDiffers(
  * that existed before is deliberate, and gets no warning. Neither does a value that may mean the
  * same as the flag.
  *
- * @returns one sentence for each, without a final period or the value, which may be a secret
+ * @returns the setting, and a sentence without a final period or the value, which may be a secret
  */
 export function overriddenChanges(
   before: readonly SettingsLayer[],
   now: readonly SettingsLayer[],
-): string[] {
+): { readonly name: SettingName; readonly text: string }[] {
   const [oldFiles, files] = [before.slice(0, -1), now.slice(0, -1)];
   const [old, wanted] = [mergeLayers(oldFiles), mergeLayers(files)];
   const used = mergeLayers(now);
   return SETTINGS.flatMap(({ name, label, flagName }) => {
-    const warning = (what: string): string =>
-      `The new value of ${what} has no effect, because the flag -${flagName} ` +
-      "overrides it; restart the agent without that flag";
+    const warning = (what: string) => ({
+      name,
+      text:
+        `The new value of ${what} has no effect, because the flag -${flagName} ` +
+        "overrides it; restart the agent without that flag",
+    });
     if (name === "tags") {
       return [...wanted.tags]
         .filter(([key, value]) =>

@@ -28,7 +28,7 @@ import type { QueryEvent } from "../../serf/event.ts";
 import type { EncryptionRules } from "../../wire/codec_config.ts";
 import type { Keyring } from "../../wire/keyring.ts";
 import type { FileClaims } from "../../disk/file_lock.ts";
-import { fingerprintOf } from "./fingerprint.ts";
+import { fingerprintOf } from "../../system/key_fingerprint.ts";
 import {
   type KeyringSaver,
   keyringSaver,

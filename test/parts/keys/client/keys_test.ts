@@ -9,7 +9,7 @@ import {
   planChange,
 } from "../../../../lib/parts/keys/client/key_change.ts";
 import { KeyRotator } from "../../../../lib/parts/keys/client/keys.ts";
-import { fingerprintOf } from "../../../../lib/parts/keys/fingerprint.ts";
+import { fingerprintOf } from "../../../../lib/system/key_fingerprint.ts";
 import { NO_KEY_REPORT } from "../../../../lib/serf/query/key_manager.ts";
 import type {
   KeyCapabilities,
