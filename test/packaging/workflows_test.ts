@@ -51,6 +51,10 @@ Deno.test("the workflows are YAML, with few permissions and fixed versions", () 
         if (uses?.startsWith("denoland/")) {
           assert.equal(inputs?.["deno-version"], version);
         }
+        // Otherwise git keeps the job's token, and every later step can read it.
+        if (uses?.startsWith("actions/checkout@")) {
+          assert.equal(inputs?.["persist-credentials"], false, path);
+        }
       }
     }
     assert.ok(!read(path).includes("secrets."), path);
