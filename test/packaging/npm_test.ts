@@ -19,6 +19,7 @@ import { tempFolder } from "../tools/folder.ts";
 import { lacksRegistry } from "../tools/fetched.ts";
 import { assertNohupProtects } from "../tools/nohup.ts";
 import { install } from "./npm_project.ts";
+import { read } from "./tools.ts";
 
 const USER = fileURLToPath(new URL("npm_user.mjs", import.meta.url));
 
@@ -122,6 +123,38 @@ Deno.test({
         `${reason}\nserf: the program could not be built. The reason is above\n`,
     });
     assert.deepEqual([...Deno.readDirSync(dirname(place))], []);
+  },
+});
+
+Deno.test({
+  name:
+    "the npm that fetches Deno gets the user's settings, but no allow-scripts",
+  ignore: !HAS_RUN_TIMES,
+  fn: async () => {
+    // With that setting in a variable, `npm ci` fails with EALLOWSCRIPTS.
+    using folder = tempFolder({
+      "npm": "#!/bin/sh\nenv >&2\nmkdir node_modules\n",
+      "build/deno/package.json": "{}",
+      "build/deno/package-lock.json": "{}",
+      "packaging/npm/bring_deno.cjs": read("packaging/npm/bring_deno.cjs"),
+    });
+    Deno.chmodSync(folder.at("npm"), 0o755);
+    const { code, stderr } = await run(
+      [await pathOf("Node 26.0"), folder.at("packaging/npm/bring_deno.cjs")],
+      {
+        env: {
+          PATH: `${folder.path}:${Deno.env.get("PATH")}`,
+          npm_config_allow_scripts: manifest.name,
+          NPM_CONFIG_ALLOW_SCRIPTS: manifest.name,
+          npm_config_fetch_retries: "7",
+        },
+      },
+    );
+    assert.equal(code, 0);
+    assert.deepEqual(
+      stderr.match(/^npm_config_(allow_scripts|fetch_retries)=.*/gim),
+      ["npm_config_fetch_retries=7"],
+    );
   },
 });
 
