@@ -1,7 +1,6 @@
 /** Notices keys that have come back after a rotation, as when a tool copies an old keyring file. */
 
 import { decodeRecord } from "../serf/query/key_record.ts";
-import { fingerprintOf } from "../system/key_fingerprint.ts";
 import { readKeyringFile, recordPathOf } from "./keyring_file.ts";
 
 /** What to do if the agent uses such a key again. */
@@ -17,10 +16,12 @@ export async function hasRemovedKey(
   // `readKeyRecord` would set a damaged file aside.
   const record = await Deno.readTextFile(recordPathOf(keyringFile))
     .then(decodeRecord, () => undefined);
-  return record?.isDone === true &&
-    keys.map(fingerprintOf).some((key) =>
-      key !== record.to && record.from.includes(key)
-    );
+  if (!record?.isDone) return false;
+  // Other agents need not load `node:crypto`.
+  const { fingerprintOf } = await import("../system/key_fingerprint.ts");
+  return keys.map(fingerprintOf).some((key) =>
+    key !== record.to && record.from.includes(key)
+  );
 }
 
 /** Returns the error of a reload if the keyring file has such a key. */
