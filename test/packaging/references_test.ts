@@ -171,6 +171,8 @@ Deno.test("the manual names the files of a release with this version", () => {
   const named = found(files, DOCS);
   assert.ok(named.length > 0);
   for (const [page, version] of named) assert.equal(version, VERSION, page);
+  const variables = read("packaging/ansible/group_vars/all.yml");
+  assert.equal(/^serf_release: (.*)$/m.exec(variables)?.[1], VERSION);
 });
 
 /** Rows of the tables of limits, and the constants behind their numbers, in order. */

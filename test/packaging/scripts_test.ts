@@ -34,6 +34,7 @@ Deno.test({
         INSTALLER,
         ...DEBIAN,
         "packaging/linux/upgrade",
+        "packaging/ansible/inventory.sh",
       ],
     ]);
     assert.equal(code, 0, stdout);

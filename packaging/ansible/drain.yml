@@ -1,0 +1,34 @@
+# Runs a task on one web server after another, while that server gets no traffic.
+# docs/guides/automation.md explains it.
+
+- name: Maintain the web servers
+  hosts: web
+  become: true
+  gather_facts: false
+  serial: 1
+
+  tasks:
+    - name: Drain the server
+      ansible.builtin.shell: "{{ serf_command }} drain -wait -format=json"
+      register: drain
+      changed_when: drain.rc == 0 and (drain.stdout | from_json).changed
+
+    - name: Show the warnings of the drain
+      ansible.builtin.debug:
+        msg: "{{ (drain.stdout | from_json).warnings }}"
+      when: drain is not skipped and 'warnings' in drain.stdout | from_json
+
+    - name: Let open requests finish
+      ansible.builtin.wait_for:
+        timeout: "{{ grace_seconds | default(10) }}"
+
+    # Put your own tasks here.
+    - name: Restart the application
+      ansible.builtin.systemd:
+        name: web
+        state: restarted
+
+    # A drain that was there before belongs to somebody else.
+    - name: End the drain, and wait until the server gets traffic
+      ansible.builtin.shell: "{{ serf_command }} drain -wait -undo"
+      when: drain is changed
