@@ -192,6 +192,17 @@ const PROGRAMS = {
     use: "two load balancers with a floating address",
     isInstalled: true,
   },
+  "ansible-playbook": {
+    debian: "ansible-core",
+    use: "the playbook that we ship",
+    isInstalled: true,
+  },
+  "python3-apt": {
+    debian: "python3-apt",
+    file: "/usr/lib/python3/dist-packages/apt/__init__.py",
+    use: "Ansible's module for packages",
+    isInstalled: true,
+  },
   nutcracker: {
     debian: "nutcracker",
     use: "a pool of caches that follows the members",
