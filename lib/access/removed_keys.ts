@@ -35,5 +35,6 @@ export async function removedKeyProblem(
   return await hasRemovedKey(keyringFile, keysInUse)
     ? `${text}, and the agent uses it. ${REMOVED_KEY_ADVICE}`
     : `${text}. The agent keeps its keys, but a restart would bring that one back. ` +
-      "Stop whatever copies the old file, and run `serf keys -rotate`, which rewrites all files";
+      "Stop whatever copies the old file, and copy that of a member that has `yes` under Kept in `serf keys -status`. " +
+      "If there is none, `serf keys -rotate` rewrites all files";
 }
