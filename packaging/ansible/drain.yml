@@ -28,7 +28,22 @@
         name: web
         state: restarted
 
-    # A drain that was there before belongs to somebody else.
+    # Until the checks run again, the agent and HAProxy report the state before the tasks.
+    - name: Wait until the server is healthy
+      ansible.builtin.shell: "{{ serf_command }} check run"
+      register: health
+      changed_when: false
+      failed_when: health.rc > 1
+      until: health.rc | default(0) <= 1
+      retries: "{{ health_retries | default(30) }}"
+      delay: 2
+
+    - name: Look for a drain that somebody has added meanwhile
+      ansible.builtin.shell: "{{ serf_command }} info -format=json"
+      register: info
+      changed_when: false
+
+    # A drain that was there before, or has a reason, belongs to somebody else.
     - name: End the drain, and wait until the server gets traffic
       ansible.builtin.shell: "{{ serf_command }} drain -wait -undo"
-      when: drain is changed
+      when: drain is changed and 'drain.reason' not in (info.stdout | from_json).tags

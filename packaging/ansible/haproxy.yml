@@ -7,8 +7,9 @@
 
 - name: Read the servers that the agent has written
   ansible.builtin.command:
-    cmd: sed -n '/# BEGIN serf web$/,/# END serf web$/p' /etc/haproxy/haproxy.cfg
-  register: haproxy_servers
+    cmd: sed -n '/# BEGIN serf {{ item }}$/,/# END serf {{ item }}$/p' /etc/haproxy/haproxy.cfg
+  loop: "{{ serf_settings.plugins | selectattr('use', 'eq', 'haproxy') | map(attribute='backend') | list }}"
+  register: haproxy_lines
   changed_when: false
   check_mode: false
 
@@ -18,13 +19,38 @@
     dest: /etc/haproxy/haproxy.cfg
     mode: "0644"
     validate: haproxy -c -f %s
+    backup: true
+  vars:
+    haproxy_servers: "{{ haproxy_lines.results | items2dict(key_name='item', value_name='stdout_lines') }}"
   register: haproxy_file
 
-# Not a handler, which would be lost if a later task failed.
-- name: Run HAProxy with that file
+# Not a handler, which would be lost if a later task failed. systemd reports success even if
+# HAProxy cannot bind an address, so only a new worker shows that the file is in use.
+- name: Reload HAProxy, or put the old file back
+  ansible.builtin.shell: |
+    master=$(systemctl show --value -p MainPID haproxy)
+    workers() { grep -ls "^PPid:[[:space:]]*$master$" /proc/[0-9]*/status; }
+    backup={{ haproxy_file.backup_file | quote }}
+    if [ "$master" = 0 ]; then
+      systemctl reset-failed haproxy
+      systemctl start haproxy && exec rm "$backup"
+    else
+      old=$(workers)
+      systemctl reload haproxy && for _ in $(seq 30); do
+        workers | grep -qvxF "$old" && exec rm "$backup"
+        sleep 1
+      done
+    fi
+    mv "$backup" /etc/haproxy/haproxy.cfg
+    echo "HAProxy did not take the file. 'journalctl -u haproxy' says why" >&2
+    journalctl -u haproxy --since -1min -o cat | grep ALERT >&2
+    exit 1
+  when: haproxy_file is changed and not ansible_check_mode
+
+- name: Run HAProxy
   ansible.builtin.systemd:
     name: haproxy
-    state: "{{ 'reloaded' if haproxy_file is changed else 'started' }}"
+    state: started
     enabled: true
 
 - name: Let root write the servers for the agent
@@ -45,4 +71,3 @@
     name: serf
     groups: haproxy
     append: true
-  register: serf_account

@@ -13,7 +13,7 @@
     needs_restart: >-
       {{ running.agent.serf_release | default('') != serf_release
       or reload_result.need_restart | default([]) | length > 0
-      or (serf_account | default({}) is changed and service is not changed) }}
+      or agent_group.rc | default(0) != 0 }}
 
   tasks:
     - name: Copy the package
@@ -28,6 +28,7 @@
       ansible.builtin.apt:
         deb: /var/cache/serf.deb
         policy_rc_d: 101
+        allow_downgrade: true
 
     # The agent owns this file from then on, and stores rotated keys in it.
     - name: Give a new machine the keyring
@@ -81,7 +82,16 @@
             name: serf
             state: started
             enabled: true
-          register: service
+
+        - name: Ask whether the running agent has HAProxy's group
+          ansible.builtin.shell: >-
+            grep ^Groups: /proc/$(systemctl show --value -p MainPID serf)/status |
+            grep -qw $(getent group haproxy | cut -d: -f3)
+          register: agent_group
+          changed_when: false
+          failed_when: false
+          check_mode: false
+          when: "'balancers' in group_names"
 
         # -pid reaches an agent that does not know root's new token yet. A failure counts
         # below, unless a restart resolves it.
@@ -109,6 +119,7 @@
           when:
             - "'keyring_file' in serf_settings"
             - running.serf.encrypted != 'true'
+            - running.serf.members | int > 1
 
         - name: Stop if the reload has failed
           ansible.builtin.fail:
@@ -134,3 +145,10 @@
           until: info.rc == 0 and 'alone' not in running
           retries: 60
           delay: 2
+          ignore_errors: true
+
+        - name: Stop if it has not, and say why
+          ansible.builtin.shell: "{{ serf_command }} doctor"
+          failed_when: true
+          check_mode: false
+          when: info is failed

@@ -30,6 +30,9 @@ const WEB_SERVICE =
     > /etc/systemd/system/web.service
   systemctl start web`;
 
+const BREAK_AT_RESTART = `sed -i 's|^ExecStart=.*|ExecStart=/bin/false|' \\
+  /etc/systemd/system/web.service && systemctl daemon-reload`;
+
 /** The commands of a section of the guide. */
 function commandsOf(section: string): Typed[] {
   const text = read("docs/guides/automation.md").split("\n## ")
@@ -212,6 +215,16 @@ Deno.test("the shipped playbook installs and changes a site under requests", {
     await serves("web1 web2");
   });
 
+  await step("drain.yml stops at a server that it has broken", async () => {
+    await on("web1", BREAK_AT_RESTART);
+    const { code, stdout } = await attempt(
+      "ansible-playbook drain.yml -e grace_seconds=1 -e health_retries=2",
+    );
+    assert.notEqual(code, 0, stdout);
+    assert.equal(recap(stdout, "failed"), "web1=1", stdout);
+    await serves("web2");
+  });
+
   await step("the keyring can be fetched for new machines", async () => {
     const fetch = commandsOf("Change or upgrade it").at(-1);
     assert.ok(fetch);
@@ -230,5 +243,18 @@ Deno.test("the shipped playbook installs and changes a site under requests", {
     assert.deepEqual(_meta.hostvars.web2, { ansible_host: addressOf(2) });
   });
 
-  await serves("web1 web2");
+  await serves("web2");
+
+  // This is last, because HAProxy pauses its old listeners while it tries to bind.
+  await step("a file that HAProxy cannot use is taken back", async () => {
+    const file = () =>
+      on("lb", "ls /etc/haproxy; cat /etc/haproxy/haproxy.cfg");
+    const before = await file();
+    const { code, stdout } = await attempt(`
+      sed -i 's/bind :80/&,192.0.2.99:81/' templates/haproxy.cfg.j2
+      ansible-playbook serf.yml --limit lb`);
+    assert.notEqual(code, 0, stdout);
+    assert.match(stdout, /"stderr": "[^"]*HAProxy did not take the file/);
+    assert.equal(await file(), before);
+  });
 });
