@@ -8,6 +8,12 @@
   serial: 1
 
   tasks:
+    - name: Stop if no check could show that the server works afterwards
+      ansible.builtin.shell: "{{ serf_command }} check run"
+      register: health
+      changed_when: false
+      failed_when: health.rc > 2
+
     - name: Drain the server
       ansible.builtin.shell: "{{ serf_command }} drain -wait -format=json"
       register: drain

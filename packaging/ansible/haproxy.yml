@@ -45,7 +45,7 @@
     echo "HAProxy did not take the file. 'journalctl -u haproxy' says why" >&2
     journalctl -u haproxy --since -1min -o cat | grep ALERT >&2
     exit 1
-  when: haproxy_file is changed and not ansible_check_mode
+  when: haproxy_file.backup_file is defined and not ansible_check_mode
 
 - name: Run HAProxy
   ansible.builtin.systemd:

@@ -101,6 +101,11 @@
           register: reload
           changed_when: reload_result.changed | default([]) | length > 0
           failed_when: false
+          # After a signal, only a second reload says what needs a restart. HashiCorp's
+          # agent never does.
+          until: "'signalled' not in reload_result or reload.attempts > 3"
+          retries: 5
+          delay: 1
 
         - name: Ask the agent
           ansible.builtin.shell: "{{ serf_command }} info -format=json"

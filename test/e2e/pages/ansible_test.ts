@@ -134,6 +134,9 @@ Deno.test("the shipped playbook installs and changes a site under requests", {
     if (name !== "lb") await machine.call(WEB_SERVICE);
   }
 
+  // This agent already runs, without a key or tokens.
+  await cluster.at("web2").call("dpkg -i /root/serf_*.deb");
+
   await step("it installs a site", async () => {
     await typeSection("Copy the playbook");
     await typeSection("Make the secrets");
