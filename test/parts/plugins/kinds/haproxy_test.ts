@@ -151,6 +151,10 @@ testWithHaproxy(
     await until("the request for a reload", () =>
       plugin.status.error?.text ===
         "In HAProxy, slot2 has other arguments: reload HAProxy once");
+    await until(
+      "the backup in the file",
+      () => / backup .*# b$/m.test(Deno.readTextFileSync(haproxy.file)),
+    );
     await haproxy.reload();
     await plugin.inStep();
     assert.equal(await haproxy.get(), "ok");
