@@ -1,5 +1,6 @@
 /** A real HAProxy on loopback, with web servers behind it. */
 
+import { querySocket } from "../../../../../lib/parts/plugins/programs/query_socket.ts";
 import { until } from "../../../../tools/until.ts";
 import { get, PATH, WebServers } from "../../web_servers.ts";
 import { endProcess } from "../../../../tools/process_tree.ts";
@@ -121,17 +122,13 @@ ${backend.map((line) => `    ${line}\n`).join("")}`,
     this.#process = undefined;
   }
 
-  /** The answer of the runtime API; empty while there is no HAProxy. */
-  async ask(command: string): Promise<string> {
-    try {
-      const { socket: path } = this;
-      // The stream closes it.
-      const conn = await Deno.connect({ transport: "unix", path });
-      await conn.write(new TextEncoder().encode(`${command}\n`));
-      return await new Response(conn.readable).text();
-    } catch {
-      return "";
-    }
+  /**
+   * The answer of the runtime API; empty while there is no HAProxy. It waits while the polls of
+   * many plug-ins fill the queue of the socket.
+   */
+  ask(command: string): Promise<string> {
+    return querySocket({ transport: "unix", path: this.socket }, `${command}\n`)
+      .catch(() => "");
   }
 
   /** Names and states: "a:UP b:MAINT c:DRAIN". */

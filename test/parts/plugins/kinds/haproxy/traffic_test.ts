@@ -303,6 +303,7 @@ class HaproxySite {
         .filter(({ svname, status }) =>
           !(svname?.startsWith("slot") && status === "MAINT")
         );
+      if (servers.length === 0) return "no statistics";
       const unchecked = servers.find(({ status, check_status: result }) =>
         status !== "MAINT" && result?.endsWith("INI")
       );
