@@ -25,6 +25,7 @@ import type { HostPort } from "../../kit/address.ts";
 import { SourceBudgets } from "../../kit/budget.ts";
 import { errorDetails } from "../../kit/error_details.ts";
 import { ipOfEndpoint, sourceOfIp } from "../../kit/source.ts";
+import { chunksOf } from "../../disk/file_chunks.ts";
 import { WireError } from "../../wire/wire_error.ts";
 import { acceptAll } from "../../net/accept_loop.ts";
 import { monotonicMs } from "../../system/clock.ts";
@@ -35,7 +36,6 @@ import { systemErrorText } from "../../system/system_error.ts";
 import { reportError } from "../../platform/mod.ts";
 import { FrameConn } from "./frame_conn.ts";
 import type { FileDependencies } from "./fetcher.ts";
-import { chunksOf } from "./store.ts";
 
 export interface FilePortOptions extends FileDependencies {
   /** Returns our table of configs, encoded for other members. */

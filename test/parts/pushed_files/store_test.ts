@@ -110,3 +110,16 @@ Deno.test("a body is not deleted because too many files are open", {
     afterwards: 1_000,
   });
 });
+
+Deno.test("the store reuses known content, and still notices a damaged file", async () => {
+  const abc = digestOf("abc");
+  using folder = tempFolder({ [abc]: "abc" });
+  const counts = new Metrics().of(FILE_METRICS);
+  const store = await FileStore.open(folder.path, () => false, counts);
+  const known = await store.read(abc);
+  assert.deepEqual(known, utf8Bytes("abc"));
+  assert.equal(await store.read(abc, known), known);
+  folder.write(abc, "abx");
+  assert.equal(await store.read(abc, known), undefined);
+  assert.deepEqual(namesIn(folder.path), []);
+});

@@ -241,7 +241,7 @@ export class FileCycle {
     let text: FileContent;
     if (plugin.mode === "pushedFile") {
       text = await plugin.content();
-      before = await readTargetBytes(plugin.file);
+      before = await readTargetBytes(plugin.file, { known: text });
     } else {
       if (plugin.mode === "ownFile") await plugin.load?.();
       before = await readTarget(plugin.file);
