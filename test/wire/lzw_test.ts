@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { V8_FLAGS } from "../../build/v8_flags.ts";
+import { run } from "../tools/run.ts";
 import {
   assertBytes,
   bytesIn,
@@ -111,4 +113,21 @@ Deno.test("lzwDecode() allocates nothing for output beyond the limit", () => {
   // Some 40 KB each, for what nobody knows yet to be too long.
   assert.ok(Deno.memoryUsage().external - external < 4_000_000);
   assert.equal(lzwDecode(bomb, 8_000_000).length, 8_000_000);
+});
+
+Deno.test("a garbage collection leaves the machine code of LZW in place", async () => {
+  const module = new URL("../tools/wire/whole.ts", import.meta.url);
+  const program = `
+    import { lzwDecode, lzwEncode } from "${module}";
+    const input = Uint8Array.from({ length: 1_000 }, (_, i) => i % 50);
+    for (let i = 0; i < 3_000; i++) lzwDecode(lzwEncode(input), input.length);
+    for (let i = 0; i < 5; i++) gc();
+  `;
+  const traces = "--no-concurrent-recompilation,--trace-opt,--trace-deopt";
+  const flags = `${V8_FLAGS},--expose-gc,${traces}`;
+  const { stdout } = await run([Deno.execPath(), "eval", flags, program]);
+  for (const name of ["lzwEncode", "lzwDecode"]) {
+    assert.match(stdout, RegExp(`completed compiling .* ${name} `));
+    assert.doesNotMatch(stdout, RegExp(`${name}>.*weak objects cleared`));
+  }
 });
