@@ -187,3 +187,9 @@ function pastedLines(page: string): string[] {
       : lines.filter((line) => /^ *(\$|serf) /.test(line));
   });
 }
+
+Deno.test("no call into the C library needs a thread, without which Deno aborts", () => {
+  const users = [...sourceFiles("lib", "cmd")]
+    .filter(({ code }) => /\bnonblocking:/.test(code));
+  assert.deepEqual(users.map(({ path }) => path), []);
+});

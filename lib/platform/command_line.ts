@@ -14,43 +14,30 @@
 
 import { openLibc } from "./libc.ts";
 
-/**
- * Addresses are numbers, because pointers need the permission for all libraries. Deno compiles
- * a fast call for each function that blocks, which would take longer than all our calls, so two
- * are `nonblocking`.
- */
+/** Addresses are numbers, because pointers need the permission for all libraries. */
 const SYMBOLS = {
   program_invocation_name: { type: "usize" },
   strlen: { parameters: ["usize"], result: "usize" },
-  getenv: { parameters: ["buffer"], result: "usize", nonblocking: true },
-  memcpy: {
-    parameters: ["usize", "buffer", "usize"],
-    result: "usize",
-    nonblocking: true,
-  },
+  getenv: { parameters: ["buffer"], result: "usize" },
+  memcpy: { parameters: ["usize", "buffer", "usize"], result: "usize" },
 } as const;
 
 /**
  * Overwrites the command line. Changes nothing on systems whose C library does not tell where
  * the arguments are.
  *
- * The environment must stay as it is meanwhile.
- *
  * @param program replaces the runtime, its flags and the script
  * @param variable an environment variable that the process has had since its start; its address
  * ends the search for the arguments
  */
-export async function showCommandLine(
-  program: string,
-  variable: string,
-): Promise<void> {
+export function showCommandLine(program: string, variable: string): void {
   const utf8Bytes = (text: string) => new TextEncoder().encode(text);
   const script = decodeURIComponent(new URL(Deno.mainModule).pathname);
   try {
     const { program_invocation_name, strlen, getenv, memcpy } = openLibc(
       SYMBOLS,
     ).symbols;
-    const limit = await getenv(utf8Bytes(`${variable}\0`));
+    const limit = getenv(utf8Bytes(`${variable}\0`));
     // The address of each argument, followed by those of some environment variables.
     const starts: bigint[] = [];
     let at = BigInt(program_invocation_name);
@@ -72,7 +59,7 @@ export async function showCommandLine(
     const typed = utf8Bytes([program, ...Deno.args, ""].join("\0"));
     if (typed.length > line.length) return;
     line.set(typed);
-    await memcpy(begin, line, BigInt(line.length));
+    memcpy(begin, line, BigInt(line.length));
   } catch {
     // `ps` keeps showing the original command line.
   }

@@ -13,6 +13,9 @@ export const LIBC_PATHS: readonly string[] = [
 /**
  * Opens the library. Never asks for the permission at the terminal.
  *
+ * No function may be `nonblocking`: Deno aborts if it cannot start a thread for a call, as at the
+ * `TasksMax` of systemd.
+ *
  * @throws {Error} the last reason when it cannot be opened
  */
 export function openLibc<Symbols extends Deno.ForeignLibraryInterface>(
