@@ -57,6 +57,7 @@ const WRONG: Readonly<Record<string, readonly string[]>> = {
   "bench:cluster": ["-rounds=0"],
   "bench:crowd": ["-rounds=ten"],
   "bench:site": ["-servers=1", "-jobs=nonsense"],
+  "bench:working": ["-seconds=0"],
   "bench:executable": ["a b"],
   "bench:overhead": ["--nonsense"],
   "sim": ["--seeds 0", "--scenario extensions --only nonsense"],

@@ -13,11 +13,13 @@ const TICKS_PER_SECOND = 100;
 /**
  * "Resident" is what `ps` shows. "Private" would be free again if the process ended. "Share" is
  * the private memory plus a part of the memory that it shares with others, so shares add up.
+ * "Anonymous" belongs to no file, so the kernel cannot reclaim it without swap.
  */
 export interface Memory {
   readonly residentMb: number;
   readonly privateMb: number;
   readonly shareMb: number;
+  readonly anonymousMb: number;
 }
 
 export function memoryOf(pid: number): Memory {
@@ -28,6 +30,7 @@ export function memoryOf(pid: number): Memory {
     residentMb: kb("Rss") / 1_024,
     privateMb: (kb("Private_Clean") + kb("Private_Dirty")) / 1_024,
     shareMb: kb("Pss") / 1_024,
+    anonymousMb: kb("Anonymous") / 1_024,
   };
 }
 

@@ -118,7 +118,7 @@ function firstTitleOf(table: Table): string {
   return table[0]?.[0] ?? "";
 }
 
-/** Selects the columns of the two programs from a table of `bench:cluster`. */
+/** Selects the columns of the two programs from a table of `bench:cluster` or `bench:working`. */
 function bothPrograms(medians: Table): Table {
   const title = firstTitleOf(medians);
   return columns(medians, { [title]: title, ...PROGRAMS });
@@ -271,6 +271,13 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
         "difference": "Our code adds",
       }),
     ],
+  },
+  working: {
+    commands: ["deno task lab bench:working"],
+    quick: ["deno task lab bench:working -seconds=1"],
+    minutes: 5.5,
+    isTimed: true,
+    show: ([usage = []]) => [bothPrograms(usage)],
   },
   members: {
     commands: [

@@ -1,6 +1,6 @@
 /**
- * The table of the README, which repeats the most important figures. It is computed from the
- * record, so it cannot go stale.
+ * The tables of the README, which repeat the most important figures. They are computed from the
+ * record, so they cannot go stale.
  */
 
 import type { Table } from "../../build/markdown.ts";
@@ -21,7 +21,11 @@ const README_ROWS: readonly ClusterRow[] = [
   "A silent machine gets no more traffic",
   "A silent machine is `failed` everywhere",
   "Start of an agent",
-  "Resident memory of an idle agent",
+];
+
+const WORKING_ROWS = [
+  "Resident memory of a web server's agent",
+  "Anonymous memory of a web server's agent",
 ];
 
 /** Selects rows of tables that have the same header. */
@@ -33,4 +37,5 @@ function pick(tables: readonly Table[], titles: readonly string[]): Table {
 /** By the name of the slot. */
 export const SUMMARIES: Readonly<Record<string, Summary>> = {
   readme: { part: "cluster", show: (tables) => pick(tables, README_ROWS) },
+  memory: { part: "working", show: (tables) => pick(tables, WORKING_ROWS) },
 };

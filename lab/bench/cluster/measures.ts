@@ -15,6 +15,12 @@ import { form, loseMember, LOSSES } from "./membership.ts";
 import type { RowId } from "./results.ts";
 import type { Counts } from "./schedule.ts";
 
+/**
+ * The least age of a cluster before its storm, ms. Our agents have collected their garbage by then,
+ * which can discard optimized code. A younger cluster would look faster than a real one.
+ */
+const STORM_AGE_MS = 20_000;
+
 /** Runs all measures that have a count. */
 export async function measureCluster(
   bench: Bench,
@@ -28,10 +34,14 @@ export async function measureCluster(
     await bench.cluster.killAll();
     await form(bench, counts.join, counts.rest);
   }
+  const formedMs = performance.now();
   if (counts.idle > 0) await idle(bench, counts.idle);
   if (counts.events > 0) await sendEvents(bench, counts.events);
   if (counts.queries > 0) await askQueries(bench, counts.queries);
-  if (counts.storm > 0) await storm(bench, counts.storm);
+  if (counts.storm > 0) {
+    await pause(formedMs + STORM_AGE_MS - performance.now());
+    await storm(bench, counts.storm);
+  }
   for (const [name, loss] of Object.entries(LOSSES)) {
     const count = counts[name as keyof typeof LOSSES];
     for (let i = 1; i <= count; i++) {

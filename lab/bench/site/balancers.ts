@@ -16,17 +16,21 @@ const NGINX_SERVERS = "servers.conf";
 
 export interface Balancer {
   readonly title: string;
-  /** Writes its configuration, and returns its command line and the options of its plug-in. */
-  prepare(folder: Folder): { command: string[]; plugin: object };
+  /**
+   * Writes its configuration, and returns its command line and the options of its plug-in.
+   *
+   * @param host where it takes requests
+   */
+  prepare(folder: Folder, host?: string): { command: string[]; plugin: object };
   /** How many servers it has, by its own account. */
   countServers(folder: Folder): Promise<number>;
 }
 
-const HAPROXY: Balancer = {
+export const HAPROXY: Balancer = {
   title: "HAProxy",
-  prepare(folder) {
+  prepare(folder, host = FRONTEND.hostname) {
     const socket = folder.at(HAPROXY_SOCKET);
-    const file = folder.write("haproxy.cfg", haproxyConfig(socket));
+    const file = folder.write("haproxy.cfg", haproxyConfig(socket, host));
     const haproxy = [pathOf("haproxy")];
     return {
       command: [...haproxy, "-db", "-f", file],
@@ -52,13 +56,13 @@ const HAPROXY: Balancer = {
 
 const NGINX: Balancer = {
   title: "nginx",
-  prepare(folder) {
+  prepare(folder, host = FRONTEND.hostname) {
     const file = folder.write(NGINX_SERVERS, "server 127.0.0.1:9 down;\n");
     const nginx = nginxWith(
       folder,
       "balancer",
       `upstream web { include ${file}; }
-        server { listen ${FRONTEND.hostname}:${FRONTEND.port}; location / { proxy_pass http://web; } }`,
+        server { listen ${host}:${FRONTEND.port}; location / { proxy_pass http://web; } }`,
     );
     const reload_every = `${RELOAD_EVERY_MS}ms`;
     return {
@@ -77,8 +81,8 @@ const NGINX: Balancer = {
 const SLOW_NGINX: Balancer = {
   ...NGINX,
   title: "nginx with slow reloads",
-  prepare(folder) {
-    const { command, plugin } = NGINX.prepare(folder);
+  prepare(folder, host) {
+    const { command, plugin } = NGINX.prepare(folder, host);
     const reload = [
       "sh",
       "-c",
@@ -97,7 +101,7 @@ export const BALANCERS: Readonly<Record<string, Balancer>> = {
 };
 
 /** With round robin, a server that was just added could wait for a whole round of requests. */
-function haproxyConfig(socket: string): string {
+function haproxyConfig(socket: string, host: string): string {
   return `global
     maxconn 200
     stats socket ${socket} level admin
@@ -107,7 +111,7 @@ defaults
     timeout client 1m
     timeout server 1m
 frontend all
-    bind ${FRONTEND.hostname}:${FRONTEND.port}
+    bind ${host}:${FRONTEND.port}
     default_backend web
 backend web
     balance random(1)
@@ -147,8 +151,10 @@ export function startDaemon(command: readonly string[]): AsyncDisposable {
  * @returns the address of the server that has answered
  * @throws {Error} if no server has answered
  */
-export async function request(): Promise<string> {
-  const conn = await Deno.connect(FRONTEND);
+export async function request(
+  hostname: string = FRONTEND.hostname,
+): Promise<string> {
+  const conn = await Deno.connect({ ...FRONTEND, hostname });
   const response = await exchange(conn, "GET / HTTP/1.0\r\n\r\n");
   const [head = "", body = ""] = response.split("\r\n\r\n");
   if (/^HTTP\/1\.\d 200 /.test(head)) return body;
