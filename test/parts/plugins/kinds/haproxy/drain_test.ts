@@ -231,6 +231,36 @@ for (const hasStateFile of [false, true]) {
   );
 }
 
+testWithHaproxy(
+  "the tag weight=0 keeps sticky clients across a reload, until the agent check fails",
+  async (haproxy) => {
+    await using agent = agentProgram(haproxy, "up 100%");
+    const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
+    const entry = entryFor(haproxy, { server_args: agent.args });
+    let cookie = "";
+    {
+      await using plugin = await PluginBench.start(entry, [a()]);
+      await plugin.verified();
+      cookie = await firstVisit(haproxy);
+      plugin.set([a({ weight: "0" }), b()]);
+      await plugin.inStep();
+      await until("only b", async () => await answers(haproxy) === "b");
+      agent.say("down");
+      await until(
+        "the failed agent check",
+        async () => /^a:DOWN/.test(await haproxy.states()),
+      );
+      agent.say("up 100%");
+    }
+    // No plug-in corrects what the new process has read.
+    await haproxy.reload();
+    await agent.answersAgain();
+    assert.equal(await answers(haproxy, cookie), "a");
+    assert.equal(await answers(haproxy), "b");
+  },
+  COOKIE,
+);
+
 for (
   const [line, name] of [
     ["server s1", "server s1"],
