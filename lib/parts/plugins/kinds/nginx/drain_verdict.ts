@@ -8,11 +8,11 @@
  * with the next reload, which may be in progress.
  */
 
-import { splitHostPort } from "../../../../kit/address.ts";
+import { isLoopbackIp, splitHostPort } from "../../../../kit/address.ts";
 import { oneLine } from "../../../../kit/visible.ts";
 import type { Endpoint } from "../../lists/server_owners.ts";
 import type { Drain, DrainJudgement } from "../../plugin.ts";
-import type { Neighbours } from "./hand_written.ts";
+import type { ListedServer, Neighbours } from "./hand_written.ts";
 import type { OldMaster } from "./workers.ts";
 
 /** A package's upgrade ends the old master by itself within this time, ms. */
@@ -51,7 +51,7 @@ export async function judgeDrain(
       "may still get requests through hand-written lines, because the agent cannot read nginx's configuration";
     return first === undefined ? {} : { warning };
   }
-  const line = await lineIn(running, drain, port);
+  const line = await lineIn(running, drain, upstream);
   if (line === undefined) {
     const others = (await running.elsewhere()).filter(({ file, endpoint }) =>
       !drain.pluginFiles.has(file) &&
@@ -59,14 +59,26 @@ export async function judgeDrain(
     );
     return { unmanaged: others.map(({ upstream }) => `upstream ${upstream}`) };
   }
-  const staying = await lineIn(await upstream.reread() ?? running, drain, port);
+  const staying = await lineIn(
+    await upstream.reread() ?? running,
+    drain,
+    upstream,
+  );
   if (staying === undefined) {
     return {
       lag: `nginx still has the line "server ${line.name}". ` +
         "If that lasts, reload nginx",
     };
   }
-  const { name, node } = staying;
+  const { name, node, place } = staying;
+  // That plug-in may not have written its file yet.
+  if (drain.pluginFiles.has(place.path)) {
+    return {
+      lag: `${place.path} still has the line "server ${name}" for ${
+        oneLine(node)
+      }`,
+    };
+  }
   return {
     obstacle:
       `the line "server ${name}" of upstream ${staying.upstream} lists ${
@@ -80,16 +92,20 @@ export async function judgeDrain(
 
 /** Finds a hand-written line that sends requests to one of the members. */
 async function lineIn(
-  { listed }: Neighbours,
+  { listed: lines }: Neighbours,
   { owners }: Drain,
-  port: string,
-): Promise<Record<"name" | "upstream" | "node", string> | undefined> {
-  const open = [...listed].filter(([, { isOff }]) => !isOff)
+  { port, listed }: DrainedUpstream,
+): Promise<ListedServer & { readonly node: string } | undefined> {
+  const open = [...lines].filter(([, { isOff }]) => !isOff)
     .map(([endpoint, line]) => ({ ...line, ...endpointOf(endpoint) }));
   await owners.learn(open);
   for (const line of open) {
     const node = owners.ownerOf(line, port);
-    if (node !== undefined) return { ...line, node };
+    if (node === undefined) continue;
+    // A backup at localhost is the balancer's own error page, unless the list has the balancer.
+    const isErrorPage = line.isBackup && isLoopbackIp(line.ip) &&
+      !listed.includes(node);
+    if (!isErrorPage) return { ...line, node };
   }
   return undefined;
 }

@@ -75,6 +75,42 @@ test("a hand-written line stops a drain exactly while the workers have it", asyn
   assert.equal(await answers(nginx), "b");
 });
 
+test("an error page at localhost stops the drain of the balancer only if the list has it", async (nginx) => {
+  edit(nginx, "include web", "server 127.0.0.1:9 backup; $&");
+  const web = viewMember("web", { port: "9" }, { ip: "192.0.2.2" });
+  const balancer = (tags: Record<string, string>) =>
+    viewMember("lb", { ...tags, ...DRAINED }, { ip: "127.0.0.1" });
+  await using plugin = await PluginBench.start(entryFor(nginx), [
+    balancer({ "port.errors": "9" }),
+    web,
+  ]);
+  assert.equal((await plugin.verdict("lb")).obstacle, undefined);
+  plugin.set([balancer({ port: "9" }), web]);
+  assert.match(
+    (await plugin.verdict("lb")).obstacle ?? "",
+    /server 127.0.0.1:9" .* lists lb too/,
+  );
+});
+
+test("the line of another plug-in in the same upstream only delays a drain", async (nginx) => {
+  const extra = `${nginx.folder}/extra.servers`;
+  const a = serving(nginx, "a");
+  const port = nginx.serve("b");
+  const b = (tags = {}) =>
+    viewMember("b", { "port.extra": port, ...tags }, { ip: "127.0.0.1" });
+  Deno.writeTextFileSync(extra, "");
+  edit(nginx, "include web", "include extra.servers; $&");
+  const entry = entryFor(nginx);
+  await using plugin = await PluginBench.start(
+    [entry, { ...entry, name: "extra", file: extra, port: "extra" }],
+    [a(), b()],
+  );
+  await until("both servers", async () => await answers(nginx) === "a,b");
+  plugin.set([a(), b(DRAINED)]);
+  assert.equal((await plugin.verdict("b")).obstacle, undefined);
+  assert.equal(await answers(nginx), "a");
+});
+
 test("a verdict knows other addresses, and names the upstreams without a plug-in", async (nginx) => {
   const api = `${nginx.folder}/api.servers`;
   Deno.writeTextFileSync(api, "server 127.0.0.2:8;\n");
