@@ -355,6 +355,8 @@ testVirtual(
       (await a.serf("keys", "-rotate", "-resume")).stdout,
       /Begin again with -rotate/,
     );
+    // No key counts as removed.
+    for (const agent of pair) await succeed(agent, "reload");
     await succeed(a, "keys", "-rotate", `-new=${NEW_KEY}`);
     await assertUnited(cluster, pair);
     assert.deepEqual(JSON.parse(a.disk.readText(KEYRING) as string), [NEW_KEY]);

@@ -68,7 +68,8 @@ export async function planChange(
       `the members have already removed key ${record.to}. Finish with -rotate -resume`,
     );
   }
-  await rotator.publishRecord({ ...running, revision, isDone: true });
+  // Members take the old keys of an ended rotation for removed, so this one has none.
+  await rotator.publishRecord({ ...running, revision, from: [], isDone: true });
   throw new Error(
     `no member has key ${record.to} yet, so nothing has changed. Begin ` +
       "again with -rotate",
