@@ -43,6 +43,8 @@ export function runCompiler(cwd: string, args: readonly string[]): string {
   const { success, stdout } = new Deno.Command(COMPILER, {
     args: ["--ignoreConfig", ...args],
     cwd,
+    // The compiler prefers this variable, which may name the same directory through a link.
+    env: { PWD: cwd },
     stderr: "inherit",
   }).outputSync();
   const output = new TextDecoder().decode(stdout);
