@@ -272,7 +272,7 @@ Deno.test("planChange() begins, resumes and undoes a rotation", async () => {
   const habits = { record: TO_B };
   const early = clusterOf({ a: { keys: [A], habits } });
   await assert.rejects(early.plan(resume), /no member has/);
-  assert.deepEqual(habits.record, { ...done, revision: 5 });
+  assert.deepEqual(habits.record, { ...done, revision: 5, from: [] });
   await assert.rejects(early.plan(random), /restart: a\./);
   assert.equal((await early.plan({ ...random, key: C })).to, c);
 });
