@@ -92,6 +92,19 @@ test("an error page at localhost stops the drain of the balancer only if the lis
   );
 });
 
+test("an error page does not hide a line in use for the same server", async (nginx) => {
+  edit(
+    nginx,
+    "include web",
+    "server 127.0.0.1:9; server 127.0.0.1:9 backup; $&",
+  );
+  await using plugin = await PluginBench.start(entryFor(nginx), [
+    viewMember("lb", { "port.app": "9", ...DRAINED }, { ip: "127.0.0.1" }),
+    viewMember("web", { port: "9" }, { ip: "192.0.2.2" }),
+  ]);
+  assert.match((await plugin.verdict("lb")).obstacle ?? "", /lists lb/);
+});
+
 test("the line of another plug-in in the same upstream only delays a drain", async (nginx) => {
   const extra = `${nginx.folder}/extra.servers`;
   const a = serving(nginx, "a");
