@@ -27,6 +27,7 @@ import {
   listedServer,
   type NginxLine,
   resolverOf,
+  useOf,
 } from "./hand_written.ts";
 
 /** The first line of each file that a plug-in writes. */
@@ -126,8 +127,8 @@ export async function takeoverFindings(
         const isOff = server.isOff || line.words.includes("drain");
         return [endpoint, { ...server, isOff }] as const;
       });
-      // If a server has several lines, a line that is in use takes precedence.
-      listed.sort(([, a], [, b]) => Number(b.isOff) - Number(a.isOff));
+      // If a server has several lines, the one that gets the most requests takes precedence.
+      listed.sort(([, a], [, b]) => useOf(a) - useOf(b));
       return { name, lines: linesOf(new Map(listed), servers) };
     });
   const hasPort = given.has("port");

@@ -36,6 +36,7 @@ const SITES: Readonly<Record<string, [Site, RegExp?]>> = {
     upstreams: ["1; 2 backup;"],
     tags: { backup: "yes" },
   }],
+  "a backup that also has a line in use": [{ upstreams: ["1; 2; 2 backup;"] }],
   "a backup before the include": [{ upstreams: ["1; 2 backup;"] }, BACKUP],
   "an include before the file": [
     { upstreams: ["1; 2 backup; OURS", "1; 2;"] },
