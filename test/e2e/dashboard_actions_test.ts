@@ -176,10 +176,20 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await lacksRight("Drain…", "query:serf-drain");
     assert.match(page.url(), /#member=[^&]+$/);
     // As after a restart of the agent, whose credentials end with it.
-    await page.evaluate(`sessionStorage.setItem("serf-token", "unknown")`);
-    await page.reload();
-    await panel.getByText("Run serf ui again").waitFor();
-    await page.getByText("Live", { exact: true }).waitFor();
+    const loseToken = () =>
+      page.evaluate(`sessionStorage.setItem("serf-token", "unknown")`);
+    const advises = async () => {
+      await panel.getByText("Run serf ui again").waitFor();
+      await page.getByText("Live", { exact: true }).waitFor();
+    };
+    await loseToken();
+    await advises();
+    // The same at a page's start. A running page would drop the token at its next poll.
+    const dashboard = page.url();
+    await page.goto(`http://${guarded.text}/ui/style.css`);
+    await loseToken();
+    await page.goto(dashboard);
+    await advises();
   });
   await step("it warns first, and Escape changes nothing", async () => {
     await useToken("drainer");
