@@ -24,6 +24,8 @@ export interface DrainedUpstream {
   /** The drained members that our file has. */
   readonly listed: readonly string[];
   readonly oldMaster: OldMaster | undefined;
+  /** Whether the master in the pid file has active workers. */
+  readonly hasWorkers: boolean;
   /** What the active workers have; `undefined` if nginx does not show its configuration to us. */
   readonly running: Neighbours | undefined;
   /** Reads what a reload would give them; `undefined` if nginx refuses its files. */
@@ -42,7 +44,8 @@ export async function judgeDrain(
       `the workers of nginx's old master, process ${pid}, may still have ${
         oneLine(first)
       }`;
-    return upgradeAgeMs < UPGRADE_MS
+    // A new master without workers is ending. The advice would then stop nginx altogether.
+    return upgradeAgeMs < UPGRADE_MS || !upstream.hasWorkers
       ? { lag: text }
       : { obstacle: `${text}. Finish the upgrade there: kill -QUIT ${pid}` };
   }

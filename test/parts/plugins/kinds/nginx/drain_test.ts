@@ -1,11 +1,12 @@
 /** A drain is confirmed only if a real nginx sends the member no new request. */
 
 import assert from "node:assert/strict";
+import { ReloadTracker } from "../../../../../lib/parts/plugins/kinds/nginx/workers.ts";
 import { viewMember } from "../../../../tools/fake_agent.ts";
 import { PluginBench } from "../../../../tools/plugins/harness.ts";
 import { lacks, pathOf } from "../../../../tools/programs.ts";
 import { run } from "../../../../tools/run.ts";
-import { until } from "../../../../tools/until.ts";
+import { pause, until } from "../../../../tools/until.ts";
 import { NginxBench } from "./bench.ts";
 
 const DRAINED = { drain: "yes" };
@@ -155,47 +156,123 @@ test("a verdict knows other addresses, and names the upstreams without a plug-in
   );
 });
 
-for (const ending of ["finished", "taken back"]) {
-  test(`no drain is confirmed until a binary upgrade is ${ending}`, async (nginx) => {
-    const pidIn = (name: string): Promise<number> =>
-      Deno.readTextFile(`${nginx.folder}/${name}`).then(Number, () => 0);
-    // nginx upgrades only as a daemon, and only if it was started by its full path.
-    await nginx.stop();
-    await run([`${pathOf("nginx")}`, ...nginx.command.slice(1)]);
-    await until("the master", async () => await pidIn("nginx.pid") > 0);
-    const old = await pidIn("nginx.pid");
-    try {
-      const [a, b] = [serving(nginx, "a"), serving(nginx, "b")];
-      await using plugin = await PluginBench.start(entryFor(nginx), [a(), b()]);
-      await plugin.verified();
+/** Restarts nginx so that it can upgrade: as a daemon, and by its full path. */
+async function upgradable(nginx: NginxBench) {
+  const master = (): Promise<number> =>
+    Deno.readTextFile(`${nginx.folder}/nginx.pid`).then(Number, () => 0);
+  await nginx.stop();
+  await run([`${pathOf("nginx")}`, ...nginx.command.slice(1)]);
+  await until("the master", async () => await master() > 0);
+  const old = await master();
+  return {
+    old,
+    master,
+    async upgrade(): Promise<void> {
+      // The system tells the start of a process in steps of 10 ms.
+      await pause(20);
       Deno.kill(old, "SIGUSR2");
       await until("the new master's worker", async () => {
-        const master = await pidIn("nginx.pid");
-        if (master === 0 || master === old) return false;
-        return (await run(["pgrep", "-P", `${master}`])).stdout !== "";
+        const pid = await master();
+        if (pid === 0 || pid === old) return false;
+        return (await run(["pgrep", "-P", `${pid}`])).stdout !== "";
       });
-      plugin.set([a(DRAINED), b()]);
-      await plugin.verified();
-      if (ending === "finished") {
-        const { obstacle = "" } = await plugin.verdict("a");
-        await run(["sh", "-c", /kill .*/.exec(obstacle)?.[0] ?? "false"]);
-      } else {
-        Deno.kill(await pidIn("nginx.pid"), "SIGQUIT");
-        await until(
-          "the old master",
-          async () => await pidIn("nginx.pid") === old,
-        );
-      }
-      await until("the drain", async () => {
-        const { lag, obstacle } = await plugin.verdict("a");
-        return (lag ?? obstacle) === undefined;
-      });
-      assert.equal(await answers(nginx), "b");
-      await until("no warning", () => plugin.status.warnings?.length === 0);
-      assert.equal(plugin.takeInterference().length, 1);
-    } finally {
-      // Both masters and their workers are in the process group of the daemon.
-      Deno.kill(-old, "SIGKILL");
-    }
+    },
+    async goBack(): Promise<void> {
+      Deno.kill(await master(), "SIGQUIT");
+      await until("the old master", async () => await master() === old);
+    },
+    // Both masters and their workers are in the process group of the daemon.
+    [Symbol.dispose]: () => Deno.kill(-old, "SIGKILL"),
+  };
+}
+
+function untilDrained(plugin: PluginBench, name: string): Promise<void> {
+  return until("the drain", async () => {
+    const { lag, obstacle } = await plugin.verdict(name);
+    return (lag ?? obstacle) === undefined;
   });
 }
+
+for (const ending of ["finished", "taken back", "taken back in steps"]) {
+  test(`no drain is confirmed until a binary upgrade is ${ending}`, async (nginx) => {
+    using daemon = await upgradable(nginx);
+    const [a, b] = [serving(nginx, "a"), serving(nginx, "b")];
+    await using plugin = await PluginBench.start(entryFor(nginx), [a(), b()]);
+    await plugin.verified();
+    await daemon.upgrade();
+    plugin.set([a(DRAINED), b()]);
+    await plugin.verified();
+    if (ending === "finished") {
+      const { obstacle = "" } = await plugin.verdict("a");
+      await run(["sh", "-c", /kill .*/.exec(obstacle)?.[0] ?? "false"]);
+    } else if (ending === "taken back") {
+      await daemon.goBack();
+    } else {
+      assert.match((await plugin.verdict("a")).obstacle ?? "", /kill -QUIT/);
+      Deno.kill(await daemon.master(), "SIGWINCH");
+      await until("no advice to end the only master with workers", async () => {
+        const { lag = "", obstacle } = await plugin.host.drainVerdict(
+          new Set(["a"]),
+          true,
+        );
+        return obstacle === undefined && lag.includes("old master");
+      });
+      await daemon.goBack();
+    }
+    await untilDrained(plugin, "a");
+    assert.equal(await answers(nginx), "b");
+    await until("no warning", () => plugin.status.warnings?.length === 0);
+    assert.equal(plugin.takeInterference().length, 1);
+  });
+}
+
+test("a drain outlasts the return to an old master whose workers had ended", async (nginx) => {
+  const [a, b] = [serving(nginx, "a"), serving(nginx, "b")];
+  Deno.writeTextFileSync(nginx.file, `server 127.0.0.1:${a().service.port};`);
+  using daemon = await upgradable(nginx);
+  await daemon.upgrade();
+  Deno.kill(daemon.old, "SIGWINCH");
+  await until("the end of the old workers", async () => {
+    const active = ["pgrep", "-P", `${daemon.old}`, "-f", "worker process"];
+    return (await run(active)).stdout === "";
+  });
+  await using plugin = await PluginBench.start(entryFor(nginx), [
+    a(DRAINED),
+    b(),
+  ]);
+  await untilDrained(plugin, "a");
+  // The old master now starts workers with the list that it has.
+  await daemon.goBack();
+  await untilDrained(plugin, "a");
+  assert.equal(await answers(nginx), "b");
+});
+
+test("an old master lacks the file after a return to it, until anybody reloads it", async (nginx) => {
+  const [a, b] = [serving(nginx, "a"), serving(nginx, "b")];
+  Deno.writeTextFileSync(nginx.file, `server 127.0.0.1:${a().service.port};`);
+  using daemon = await upgradable(nginx);
+  const tracker = new ReloadTracker(nginx.file);
+  Deno.writeTextFileSync(nginx.file, `server 127.0.0.1:${b().service.port};`);
+  const untilRead = () =>
+    until(
+      "new workers",
+      async () => await tracker.hasRead(await daemon.master()) === true,
+    );
+  await tracker.beforeReload(daemon.old);
+  // Only the new master reads this version.
+  await daemon.upgrade();
+  await untilRead();
+  await daemon.goBack();
+  assert.equal((await tracker.peek(daemon.old)).isTakenBack, true);
+  assert.equal(await tracker.hasRead(daemon.old), false);
+  assert.equal((await tracker.peek(daemon.old)).isTakenBack, true);
+
+  Deno.kill(daemon.old, "SIGHUP");
+  await until(
+    "the reload",
+    async () => !(await tracker.peek(daemon.old)).isTakenBack,
+  );
+  await tracker.beforeReload(daemon.old);
+  await untilRead();
+  assert.equal(await answers(nginx), "b");
+});
