@@ -6,8 +6,9 @@ import { viewMember } from "../../../../tools/fake_agent.ts";
 import { PluginBench } from "../../../../tools/plugins/harness.ts";
 import { lacks, pathOf } from "../../../../tools/programs.ts";
 import { run } from "../../../../tools/run.ts";
-import { pause, until } from "../../../../tools/until.ts";
+import { until } from "../../../../tools/until.ts";
 import { NginxBench } from "./bench.ts";
+import { upgradable } from "./upgrade.ts";
 
 const DRAINED = { drain: "yes" };
 
@@ -155,36 +156,6 @@ test("a verdict knows other addresses, and names the upstreams without a plug-in
     /^the line "server 192.0.2.3:9" of upstream web lists m3/,
   );
 });
-
-/** Restarts nginx so that it can upgrade: as a daemon, and by its full path. */
-async function upgradable(nginx: NginxBench) {
-  const master = (): Promise<number> =>
-    Deno.readTextFile(`${nginx.folder}/nginx.pid`).then(Number, () => 0);
-  await nginx.stop();
-  await run([`${pathOf("nginx")}`, ...nginx.command.slice(1)]);
-  await until("the master", async () => await master() > 0);
-  const old = await master();
-  return {
-    old,
-    master,
-    async upgrade(): Promise<void> {
-      // The system tells the start of a process in steps of 10 ms.
-      await pause(20);
-      Deno.kill(old, "SIGUSR2");
-      await until("the new master's worker", async () => {
-        const pid = await master();
-        if (pid === 0 || pid === old) return false;
-        return (await run(["pgrep", "-P", `${pid}`])).stdout !== "";
-      });
-    },
-    async goBack(): Promise<void> {
-      Deno.kill(await master(), "SIGQUIT");
-      await until("the old master", async () => await master() === old);
-    },
-    // Both masters and their workers are in the process group of the daemon.
-    [Symbol.dispose]: () => Deno.kill(-old, "SIGKILL"),
-  };
-}
 
 function untilDrained(plugin: PluginBench, name: string): Promise<void> {
   return until("the drain", async () => {
