@@ -1,5 +1,5 @@
 /** Our own version, as `serf version` and the agent's statistics report it. */
-export const VERSION = "0.3.0";
+export const VERSION = "0.4.0";
 
 /** `build/bundle.ts` replaces this with the commit when it builds an executable. */
 const COMMIT_MARK = "@commit-of-the-build@";

@@ -5,6 +5,7 @@ import { type Agent, type Cluster, randomKey } from "../tools/e2e/harness.ts";
 import { untilTrue } from "../tools/until.ts";
 
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
+const TOKEN = "the-token-of-agent-b";
 
 /**
  * Starts the agents in an empty cluster, and runs the programs against them.
@@ -17,7 +18,6 @@ export async function runAgentPrograms(
 ): Promise<void> {
   const encrypt = randomKey(16);
   const http = cluster.takeAddress();
-  // The upgrade step for programs that make changes over HTTP without a token.
   const settings = { ...JSON.parse(CHECKS), http: { trust_local: true } };
   const checks = cluster.writeFile("checks.json", JSON.stringify(settings));
   const folder = checks.slice(0, checks.lastIndexOf("/"));
@@ -34,9 +34,17 @@ export async function runAgentPrograms(
       `-bodies-port=${cluster.takeAddress().port}`,
     ],
   });
-  const join = [a.gossip.text];
-  await cluster.start({ kind: "ours", name: "b", encrypt, join });
+  const guarded = cluster.takeAddress();
+  const b = await cluster.start({
+    kind: "ours",
+    name: "b",
+    encrypt,
+    join: [a.gossip.text],
+    rpcAuth: TOKEN,
+    extraArgs: [`-http-addr=${guarded.text}`, `-snapshot=${folder}/snapshot`],
+  });
   await untilLogHasTwoRecords(a);
+  await run("programs/tokens.ts", b.rpc.text, guarded.text, TOKEN);
   await run("programs/http.ts", http.text);
   // It ends with a leave.
   await run("programs/control.ts", a.rpc.text, a.gossip.text);

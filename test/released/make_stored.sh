@@ -38,6 +38,7 @@ eventually serf info > /dev/null
 serf tags -set role=web
 serf keys -rotate -format=json > /dev/null
 echo 'workers = 4' > app.conf
+chmod 600 app.conf
 serf config push app app.conf
 for name in e1 e2 e3; do serf event -coalesce=false "$name"; done
 eventually test -s busy

@@ -10,7 +10,7 @@ const FOLDER = import.meta.dirname ?? "";
 export type Program = readonly [path: string, ...args: string[]];
 
 /** The release whose interface, responses and programs are recorded, and promised. */
-export const LAST_RELEASE = "1f131ee";
+export const LAST_RELEASE = "cd4e7e1";
 
 /** The commits of all releases, oldest first. The files that they store must open. */
 export const RELEASES: readonly string[] = [
@@ -32,6 +32,7 @@ export const RELEASES: readonly string[] = [
   "ca671f5",
   "9eda123",
   "9770a4c",
+  "1f131ee",
   LAST_RELEASE,
 ];
 

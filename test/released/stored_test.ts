@@ -41,6 +41,8 @@ const RELEASES = ALL_RELEASES.filter((release) =>
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
 /** The releases that store a pool file, and tags in the snapshot. */
 const SINCE_0_2_3 = RELEASES.slice(RELEASES.indexOf("12b2982"));
+/** The releases that store whether a pushed file is private. */
+const SINCE_0_3_0 = RELEASES.slice(RELEASES.indexOf("cd4e7e1"));
 const SPELLINGS = ["absolute", "relative", "linked"] as const;
 type Spelling = typeof SPELLINGS[number];
 const SEGMENT = "events/000000000001.jsonl";
@@ -451,6 +453,15 @@ for (const release of SINCE_0_2_3) {
       ),
       ["cache1", "cache2", "cache3"],
     );
+  });
+}
+
+for (const release of SINCE_0_3_0) {
+  Deno.test(`a private file that ${release} has stored stays private`, async () => {
+    await using directory = new Folder(release);
+    const keeper = await directory.configs();
+    await keeper.close();
+    assert.equal(keeper.versionsOf("app")[0]?.isPrivate, true);
   });
 }
 

@@ -1,5 +1,5 @@
 # The release that the agents must run, and its package in files/.
-serf_release: 0.3.0
+serf_release: 0.4.0
 serf_package: serf_{{ serf_release }}_amd64.deb
 
 # The settings of every agent. A key in a group's serf_group_settings replaces the key here.
