@@ -146,9 +146,10 @@ export async function bundle(options: BundleOptions): Promise<string> {
       esmExternalRequirePlugin({ external: [/^node:/] }),
       // The placeholder in `lib/kit/version.ts`.
       commit !== undefined &&
-      replacePlugin({ "@commit-of-the-build@": commit }, {
-        delimiters: ["", ""],
-      }),
+      replacePlugin(
+        { "@commit-of-the-build@": commit },
+        { delimiters: ["", ""] },
+      ),
       lateReader,
     ],
     onLog(_level, { message }) {

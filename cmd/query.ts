@@ -150,11 +150,10 @@ export const command: Command = agentCommand({
       return call.fail("Error: -group is for the text that -results prints");
     }
     const { file, "output-dir": outputDir } = values;
-    const { payload = argument, lines } = call.given.some((flag) =>
-        FILE_FLAGS.includes(flag)
-      )
-      ? await (await import("./query/files.ts")).openFiles(call)
-      : {};
+    const { payload = argument, lines } =
+      call.given.some((flag) => FILE_FLAGS.includes(flag))
+        ? await (await import("./query/files.ts")).openFiles(call)
+        : {};
     const overdueMs = monotonicMs() + (values.timeout || TIMEOUT_MS_ASSUMED);
     let hasGivenUp = false;
     // The agent ends the query, so a hanging agent would keep us waiting for ever.

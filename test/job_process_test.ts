@@ -32,8 +32,8 @@ async function runJob(
     "a_test.ts": `Deno.test("passes", () => {});
       Deno.test("is stuck", async () => {
         const child = new Deno.Command("sh", ${
-      JSON.stringify(options)
-    }).spawn();
+          JSON.stringify(options)
+        }).spawn();
         ${rest}
       });`,
   });
@@ -69,9 +69,10 @@ Deno.test("an interrupt ends the processes of its job, and no others", async () 
   const [interrupt, otherInterrupt] = [1, 2].map(() => new AbortController());
   const job = { script: `${STARTS.orphan} ${STUBBORN}`, rest: HANGS.waits };
   const output = runJob({ ...job, pids }, { interrupt });
-  const otherOutput = runJob({ ...job, pids: otherPids }, {
-    interrupt: otherInterrupt,
-  });
+  const otherOutput = runJob(
+    { ...job, pids: otherPids },
+    { interrupt: otherInterrupt },
+  );
   await Promise.all([pids.has(2), otherPids.has(2)]);
   interrupt?.abort();
   assert.equal((await output).hasHung, false);

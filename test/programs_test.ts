@@ -29,11 +29,10 @@ Deno.test(
       Deno.writeTextFileSync(`${folder}/zsh`, "");
       Deno.mkdirSync(`${folder}/tar`);
       withEnv(env, () => {
-        assert.deepEqual([has("zsh"), has("serf"), has("tar")], [
-          true,
-          false,
-          false,
-        ]);
+        assert.deepEqual(
+          [has("zsh"), has("serf"), has("tar")],
+          [true, false, false],
+        );
         assert.equal(lacks(), false);
         assert.equal(lacks("zsh"), false);
         assert.equal(lacks("zsh", "tar", "serf"), true);

@@ -94,19 +94,20 @@ ${times("a failure", failure)}
 
    time      join     event      busy   formula
 ${
-    stepsMs(gossipMs, intervalMs)
-      .map((ms) => row(ms, [join, event, busy, formula], busy)).join("\n")
-  }
+  stepsMs(gossipMs, intervalMs)
+    .map((ms) => row(ms, [join, event, busy, formula], busy)).join("\n")
+}
 
    time   failure
 ${
-    // Show only one row for the time before the first detection.
-    seconds.filter((_, i) => (seconds[i + 1] ?? Infinity) >= firstMs)
-      .map((ms) => row(ms, [failure], failure)).join("\n")}
+  // Show only one row for the time before the first detection.
+  seconds.filter((_, i) => (seconds[i + 1] ?? Infinity) >= firstMs)
+    .map((ms) => row(ms, [failure], failure)).join("\n")
+}
 
 A quiet node sends ${quiet.packetsPerNode.toFixed(1)} packets and ${
-    quiet.bytesPerNode.toFixed(0)
-  } bytes per second;
+  quiet.bytesPerNode.toFixed(0)
+} bytes per second;
 by the formula ${formulaBytes} bytes at most, both sent and received.
 Live nodes called failed: ${falseFailures}
 `;

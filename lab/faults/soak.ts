@@ -154,12 +154,14 @@ class Soak {
       });
       if (join.length < 2) join.push(agent.gossip.text);
       if (features === undefined) this.#churning.push(agent);
-      else {this.#steady.push({
+      else {
+        this.#steady.push({
           agent,
           features,
           descriptors: [],
           used: usedBy(agent),
-        });}
+        });
+      }
     }
   }
 

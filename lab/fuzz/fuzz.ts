@@ -52,11 +52,13 @@ export function fuzz(
     const tookMs = performance.now() - startMs;
     if (why === "accepted") accepted++;
     else if (why === "refused") refused++;
-    else {return {
+    else {
+      return {
         accepted,
         refused,
         finding: { target: target.name, hex, why },
-      };}
+      };
+    }
     if (tookMs > INPUT_MS_MAX && isSlow(target, hex)) {
       const slow = `took ${Math.round(tookMs)} ms`;
       return {

@@ -111,10 +111,10 @@ function serve(bytes: Uint8Array, authKey: string): void {
 }
 
 function clientSeeds(): Uint8Array[] {
-  const stats = new Map([["agent", new Map([["name", "n1"]])], [
-    "tags",
-    new Map(),
-  ]]);
+  const stats = new Map([
+    ["agent", new Map([["name", "n1"]])],
+    ["tags", new Map()],
+  ]);
   const ok = { error: "" };
   return [
     encodeRpcResponse(1n, ok),

@@ -31,8 +31,8 @@ const INSTRUMENT = `
   const logger = new Proxy({}, { get: () => () => false });
   const files = await new Response(Deno.stdin.readable).json();
   const options = { plugins: null, ignorers: [], excludedMutations: ${
-  JSON.stringify(EXCLUDED)
-} };
+    JSON.stringify(EXCLUDED)
+  } };
   const result = new Instrumenter(logger).instrument(files, options);
   console.log(JSON.stringify(await result.catch((error) => error.message)));`;
 

@@ -119,10 +119,12 @@ function drawDeploy(
       : { ...step, kind: "badpush", forS: 0 };
   }
   const flags = [
-    ...one(["-batch=1"], ["-batch=2"], ["-canary=w1", "-batch=2"], [
-      "-canary=w1",
-      "-batch=3",
-    ]),
+    ...one(
+      ["-batch=1"],
+      ["-batch=2"],
+      ["-canary=w1", "-batch=2"],
+      ["-canary=w1", "-batch=3"],
+    ),
     ...!isPush && random.chance(0.5) ? ["-drain"] : [],
   ];
   if (random.chance(0.45)) {
@@ -454,12 +456,10 @@ function scalingPlanOf(random: Random): Plan {
         [{ ...later, kind: "restart", machines: [...left, "lb"] }],
         [backup, { ...later, kind: "restart" }],
         [backup, { ...later, kind: one("sick", "crash"), forS: 10 }],
-        [{ ...later, kind: "rename" }, {
-          ...later,
-          atS: atS + 36,
-          kind: "drain",
-          forS: 15,
-        }],
+        [
+          { ...later, kind: "rename" },
+          { ...later, atS: atS + 36, kind: "drain", forS: 15 },
+        ],
       );
     return [first, ...steps];
   });

@@ -226,10 +226,10 @@ Deno.test("tablesOf() joins tables with the same header", () => {
 
 Deno.test("columns() picks and renames, transpose() swaps rows and columns", () => {
   const table = [["a", "b", "c"], ["1", "2", "3"]];
-  assert.deepEqual(columns(table, { c: "C", a: "A" }), [["C", "A"], [
-    "3",
-    "1",
-  ]]);
+  assert.deepEqual(columns(table, { c: "C", a: "A" }), [
+    ["C", "A"],
+    ["3", "1"],
+  ]);
   assert.throws(() => columns(table, { d: "D" }), {
     message: 'No row or column is called "d"',
   });

@@ -181,31 +181,34 @@ export function runCrowd(
   const times = (list: readonly number[]) =>
     [0.5, 0.99, 1].map((share) => seconds(percentile(list, share), 3))
       .join(" / ");
-  printTable([
-    "members",
-    "join them, 20 a second",
-    "join known to all, median / 99 % / worst",
-    "event, last member",
-    "events",
-    "complete after the last start",
-    "busiest node, packets / bytes in a second",
-    "missed",
-    "false failures",
-    "hash",
-    "real time",
-  ], [[
-    settled,
-    newcomers,
-    times(joinMs),
-    times(eventMs),
-    eventMs.length,
-    seconds(completeMs, 3),
-    `${busiest.packets} / ${busiest.bytes}`,
-    missed,
-    falseFailures,
-    report.hash,
-    seconds(performance.now() - startedMs),
-  ]]);
+  printTable(
+    [
+      "members",
+      "join them, 20 a second",
+      "join known to all, median / 99 % / worst",
+      "event, last member",
+      "events",
+      "complete after the last start",
+      "busiest node, packets / bytes in a second",
+      "missed",
+      "false failures",
+      "hash",
+      "real time",
+    ],
+    [[
+      settled,
+      newcomers,
+      times(joinMs),
+      times(eventMs),
+      eventMs.length,
+      seconds(completeMs, 3),
+      `${busiest.packets} / ${busiest.bytes}`,
+      missed,
+      falseFailures,
+      report.hash,
+      seconds(performance.now() - startedMs),
+    ]],
+  );
   return missed === 0 && falseFailures === 0 && completeMs !== undefined;
 }
 

@@ -74,12 +74,12 @@ runs                      ${runs}, ${failed}
 inputs                    ${totals.inputs} in ${seconds(realMs)}
 virtual time of all nodes ${totals.nodeHours.toFixed(1)} h
 agreement after faults    median ${seconds(totals.medianMs)}, worst ${
-      seconds(slowestMs)
-    } (seed ${slowestSeed})
+  seconds(slowestMs)
+} (seed ${slowestSeed})
 live nodes called dead    ${totals.falseFailures} in ${totals.runsWithFalseFailures} of ${runs} runs
 traffic per node          ${totals.packetsPerNode.toFixed(1)} packets/s, ${
-      totals.bytesPerNode.toFixed(0)
-    } bytes/s`,
+  totals.bytesPerNode.toFixed(0)
+} bytes/s`,
   );
 }
 

@@ -137,14 +137,17 @@ export class Balancer {
       { length: Math.max(0, this.#aliveBefore - 1) },
       (_, i) => [`member${i}`, ""] as const,
     );
-    const rules = viewRules({
-      ...RULES,
-      expect: 0,
-      nodeName: BALANCER.name,
-      discover: "",
-      startJoin: [],
-      retryJoin: ["seed"],
-    }, { members: new Map(others), failed: new Map() });
+    const rules = viewRules(
+      {
+        ...RULES,
+        expect: 0,
+        nodeName: BALANCER.name,
+        discover: "",
+        startJoin: [],
+        retryJoin: ["seed"],
+      },
+      { members: new Map(others), failed: new Map() },
+    );
     // The file has the time of its writing by the real clock.
     const epochMs = Date.now() + (memberStates ? -nowMs : -this.#stoppedMs);
     const wallMs = (ms: number) => epochMs + ms;

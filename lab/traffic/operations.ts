@@ -52,9 +52,10 @@ const TROUBLES: Readonly<Record<string, (occasion: Occasion) => void>> = {
   "new servers warm up": ({ world, atS, forS, hit }) =>
     world.grow(atS, hit.length + 1, Math.min(forS, 120)),
   "gossip fails": ({ world, atS, forS, hit, pick }) =>
-    world.during(atS, forS, hit, [{ cut: pick("keys", "gossip") }, {
-      cut: "none",
-    }]),
+    world.during(atS, forS, hit, [
+      { cut: pick("keys", "gossip") },
+      { cut: "none" },
+    ]),
   "partition": ({ world, atS, forS, hit }) =>
     world.during(atS, forS, hit, [{ cut: "all" }, { cut: "none" }]),
   "balancer cut off": ({ world, atS, forS, pick }) =>

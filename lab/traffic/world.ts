@@ -172,9 +172,10 @@ export class World {
 
   reboot(atS: number, machines: readonly Machine[]): void {
     this.leave(atS, machines, 60);
-    this.during(atS + 4, 52, machines, [{ power: "off", service: "dead" }, {
-      power: "on",
-    }]);
+    this.during(atS + 4, 52, machines, [
+      { power: "off", service: "dead" },
+      { power: "on" },
+    ]);
     this.set(atS + 68, machines, { service: "ok" }, 4);
   }
 
@@ -188,9 +189,8 @@ export class World {
     const agent = role === "stranger" ? "crashed" : "runs";
     this.at(atS, () => {
       const prefix = role === "web" ? "n" : role;
-      const count = this.machines.filter(({ name }) =>
-        name.startsWith(prefix)
-      ).length;
+      const count =
+        this.machines.filter(({ name }) => name.startsWith(prefix)).length;
       this.add(`${prefix}${count + 1}`, { ip, role, service, agent });
     });
   }

@@ -268,15 +268,20 @@ async function groupThatLoses(
   if (byTags !== undefined || !asksBalancers) return byTags;
   const alive = members.filter(({ status }) => status === "alive")
     .map(({ name }) => name);
-  const balancers = new Balancers({
-    members: () => Promise.resolve(members),
-    recentlyLeft: (names) => Promise.resolve(names),
-    ask: (request, options) =>
-      queryMembers(client, ROLLOUT, { ...request, name: DRAIN.name }, {
-        ...options,
-        timeoutMs: REPORT_MS_MAX,
-      }),
-  }, { isAwaited: () => false });
+  const balancers = new Balancers(
+    {
+      members: () => Promise.resolve(members),
+      recentlyLeft: (names) => Promise.resolve(names),
+      ask: (request, options) =>
+        queryMembers(
+          client,
+          ROLLOUT,
+          { ...request, name: DRAIN.name },
+          { ...options, timeoutMs: REPORT_MS_MAX },
+        ),
+    },
+    { isAwaited: () => false },
+  );
   try {
     await balancers.refreshDown(alive);
     return await groupThatNeeds(node, members, balancers);

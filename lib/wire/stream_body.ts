@@ -53,9 +53,10 @@ const PUSH_PULL = struct({
 });
 
 /** What precedes a user message. */
-const USER = struct({ bodyBytes: ["UserMsgLen", int] }, {
-  clusterMark: ["Cluster", u32],
-});
+const USER = struct(
+  { bodyBytes: ["UserMsgLen", int] },
+  { clusterMark: ["Cluster", u32] },
+);
 
 /** Encodes a message without layers, type byte included. */
 export function encodeStreamMessage(message: StreamMessage): Uint8Array {

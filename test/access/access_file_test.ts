@@ -12,18 +12,21 @@ import { tempFolder } from "../tools/folder.ts";
 const HASH = "ab".repeat(32);
 
 Deno.test("decodeTokens() reads what encodeTokens() wrote", async () => {
-  const entry = fc.record({
-    name: fc.stringMatching(/^[a-z][\w.-]{0,63}$/),
-    digest: fc.uint8Array({ minLength: 32, maxLength: 32 }),
-    allow: fc.array(fc.oneof(
-      fc.constantFrom("read", "tags:*"),
-      VALID_TEXT.map((name) => `event:<${name}>`),
-    )),
-    expiresMs: fc.oneof(
-      fc.constant(Infinity),
-      fc.integer({ min: 0, max: 4e9 }).map((seconds) => seconds * 1_000),
-    ),
-  }, { noNullPrototype: true });
+  const entry = fc.record(
+    {
+      name: fc.stringMatching(/^[a-z][\w.-]{0,63}$/),
+      digest: fc.uint8Array({ minLength: 32, maxLength: 32 }),
+      allow: fc.array(fc.oneof(
+        fc.constantFrom("read", "tags:*"),
+        VALID_TEXT.map((name) => `event:<${name}>`),
+      )),
+      expiresMs: fc.oneof(
+        fc.constant(Infinity),
+        fc.integer({ min: 0, max: 4e9 }).map((seconds) => seconds * 1_000),
+      ),
+    },
+    { noNullPrototype: true },
+  );
   const entries = fc.uniqueArray(entry, {
     selector: ({ name }) => name === "anonymous" ? "a" : name,
   });

@@ -293,7 +293,9 @@ Deno.test({
           `${command}: ${text}`,
         );
       }
-      await until("the event", () =>
-        a.lines.some((line) => line.endsWith("user-event: deploy")));
+      await until(
+        "the event",
+        () => a.lines.some((line) => line.endsWith("user-event: deploy")),
+      );
     }),
 });

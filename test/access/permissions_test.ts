@@ -152,11 +152,7 @@ Deno.test("each request needs its own right, and no other gives it", async () =>
       telling.add(`${method} ${what}`);
     }
   }
-  assert.deepEqual([...telling], [
-    "GET /v1/agent",
-    "RPC stats",
-    "RPC seeds",
-  ]);
+  assert.deepEqual([...telling], ["GET /v1/agent", "RPC stats", "RPC seeds"]);
   assert.ok(lines.some((line) => line.includes('change="POST /v1/leave"')));
   access.close();
 });

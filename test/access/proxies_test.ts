@@ -48,12 +48,10 @@ async function startProxies(
     return text;
   };
   const servers = ["1.0", "1.1"].flatMap((version) =>
-    ["", "proxy_set_header Host $http_host;"].map((host) =>
-      `server {
+    ["", "proxy_set_header Host $http_host;"].map((host) => `server {
         listen ${listen(plain, `nginx ${version} ${host}`)};
         location / { proxy_pass http://${agent}; proxy_http_version ${version}; ${host} }
-      }`
-    )
+      }`)
   );
   const hostless = `server {
     listen ${listen(plain, "nginx that sends no Host")};

@@ -84,12 +84,15 @@ Deno.test("RpcClient.events() has events of every type, with all their fields", 
   assert.deepEqual(failed.members[0]?.tags, new Map([["role", "web"]]));
   assert.ok(user?.type === "user");
   const { name, ltime, coalesce, text } = user;
-  assert.deepEqual({ name, ltime, coalesce, text }, {
-    name: "deploy",
-    ltime: 18_446_744_073_709_551_615n,
-    coalesce: true,
-    text: "v42",
-  });
+  assert.deepEqual(
+    { name, ltime, coalesce, text },
+    {
+      name: "deploy",
+      ltime: 18_446_744_073_709_551_615n,
+      coalesce: true,
+      text: "v42",
+    },
+  );
   assert.ok(query?.type === "query");
   assert.equal(shortText(query), "query load now");
   assert.equal(query.ltime, 9n);

@@ -48,7 +48,7 @@ export function sees(node: SerfNode, ...view: string[]): Promise<void> {
       node.members().map(({ name, status }) => `${name} ${status}`).join(
         ", ",
       ) ===
-        text,
+      text,
   );
 }
 

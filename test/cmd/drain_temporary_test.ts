@@ -74,10 +74,10 @@ testVirtual(
     const [lb, w1] = await startSite(cluster);
     for (const at of [lb, w1]) {
       const { code, stdout } = await at.serf("drain", "w1");
-      assert.deepEqual([code, stdout], [
-        0,
-        "w1 is drained until its agent stops\n",
-      ]);
+      assert.deepEqual(
+        [code, stdout],
+        [0, "w1 is drained until its agent stops\n"],
+      );
       const jsonOf = async (...flags: string[]) =>
         JSON.parse(
           (await at.serf("drain", "-format=json", ...flags, "w1")).stdout,

@@ -66,11 +66,14 @@ testVirtual(
       w2: { check: "critical:web" },
     });
     const refused = await lb.serf("drain", "-wait", "w1");
-    assert.deepEqual([refused.code, refused.stdout], [
-      1,
-      "Error draining: w1 is the last available server of role web, so it is " +
-      "not drained. -force drains it anyway\n",
-    ]);
+    assert.deepEqual(
+      [refused.code, refused.stdout],
+      [
+        1,
+        "Error draining: w1 is the last available server of role web, so it is " +
+        "not drained. -force drains it anyway\n",
+      ],
+    );
     assert.equal(await isDrained(cluster.at("w1")), false);
     const forced = await lb.serf("drain", "-wait", "-force", "w1");
     assert.equal(forced.code, 0);

@@ -71,15 +71,15 @@ Deno.test("a list of names selects its members, or runs nothing", async (t) => {
         [["-where=name=(w1|x86+gpu)"], ["w1", "x86+gpu"]],
         [["-where=name=z.*|x86+gpu|db.*"], ["x86+gpu", "zürich1"]],
         [["-where=name=w1|w9", "-where=name!=w9"], ["w1"]],
-        [[file("\ufeff# all\r\nw.2 \r\n\r\nc++(old # x\r\nw.2")], [
-          "c++(old",
-          "w.2",
-        ]],
+        [
+          [file("\ufeff# all\r\nw.2 \r\n\r\nc++(old # x\r\nw.2")],
+          ["c++(old", "w.2"],
+        ],
         [[file(Buffer.from("\ufeffzürich1\r\n", "utf16le"))], ["zürich1"]],
-        [[file("w1\n"), file("w-2\nx86+gpu\n"), "-where=name=w.*"], [
-          "w-2",
-          "w1",
-        ]],
+        [
+          [file("w1\n"), file("w-2\nx86+gpu\n"), "-where=name=w.*"],
+          ["w-2", "w1"],
+        ],
       ];
       for (const [flags, expected] of cases) {
         const { code, runs, said } = await run(flags);

@@ -254,10 +254,10 @@ testVirtual(
         "-format=json",
       );
       const { error, results } = JSON.parse(stdout);
-      assert.deepEqual([code, error], [
-        1,
-        "Not done at n4, which -where names",
-      ]);
+      assert.deepEqual(
+        [code, error],
+        [1, "Not done at n4, which -where names"],
+      );
       assert.deepEqual(results.map(({ state }: { state: string }) => state), [
         "ok",
         "no-answer",

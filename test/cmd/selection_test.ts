@@ -36,12 +36,15 @@ const NAMES = ["web1", "web10", "web2.eu", "web2-eu", "db1", "db10", "lost"];
 const ROLES = ["web", "webhook", "api", "internal-api", "db.main"];
 const ZONES = ["eu", "eu-west", "us"];
 
-const TAGS: fc.Arbitrary<Tags> = fc.record({
-  "role": fc.constantFrom(...ROLES),
-  "dc": fc.constantFrom(...ZONES),
-  // So long that `!=` must travel as names.
-  "id": fc.constantFrom(..."abc").map((letter) => letter.repeat(70)),
-}, { requiredKeys: [] }).map((tags) => ({ ...tags, port: "80" }));
+const TAGS: fc.Arbitrary<Tags> = fc.record(
+  {
+    "role": fc.constantFrom(...ROLES),
+    "dc": fc.constantFrom(...ZONES),
+    // So long that `!=` must travel as names.
+    "id": fc.constantFrom(..."abc").map((letter) => letter.repeat(70)),
+  },
+  { requiredKeys: [] },
+).map((tags) => ({ ...tags, port: "80" }));
 
 /** A condition of up to three alternatives. */
 function pairOf(key: string, choices: readonly string[]): fc.Arbitrary<Pair> {

@@ -68,10 +68,10 @@ Deno.test("serf why explains why it cannot answer", async () => {
   assert.equal((await why(a, "a")).stdout, `Error explaining: ${keepsNone}`);
   await using b = await TestAgent.start("b");
   for (
-    const [name, hint] of [["nosuch", ""], [
-      "bb",
-      ". Did you mean 'b'?",
-    ]] as const
+    const [name, hint] of [
+      ["nosuch", ""],
+      ["bb", ". Did you mean 'b'?"],
+    ] as const
   ) {
     const text = `Error explaining: There is no member '${name}'${hint}\n`;
     assert.deepEqual(await why(b, name), {

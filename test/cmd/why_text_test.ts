@@ -10,16 +10,19 @@ Deno.test("whyText() shows the newest 10 lines of the timeline, and counts the e
     count: 1,
     text: `observation ${index}`,
   }));
-  const text = whyText({
-    node: "b",
-    cause: "crashed",
-    certain: true,
-    verdict: "b has crashed",
-    advice: "Start it.",
-    blamed: ["b"],
-    witnesses: ["a"],
-    timeline,
-  }, { all: true });
+  const text = whyText(
+    {
+      node: "b",
+      cause: "crashed",
+      certain: true,
+      verdict: "b has crashed",
+      advice: "Start it.",
+      blamed: ["b"],
+      witnesses: ["a"],
+      timeline,
+    },
+    { all: true },
+  );
   assert.match(text, /^ {2}\(2 earlier lines with -format=json\)$/m);
   assert.deepEqual(
     text.match(/observation \d+/g),

@@ -442,7 +442,7 @@ Deno.test({
       "both have their leases",
       async () =>
         (await said("members")).match(/10\.0\.0\.\d:7946 +alive/g)?.length ===
-          2,
+        2,
       waiting,
     );
   },

@@ -209,12 +209,16 @@ async function compareRefusals(
     const rpc = `-rpc-addr=${asked[cli].rpc.text}`;
     const refused = await runCli(cli, ["members", rpc]);
     const wrong = await runCli(cli, ["members", rpc, "-rpc-auth=wrong"]);
-    assert.deepEqual([refused.code, refused.stdout, wrong.code, wrong.stdout], [
-      1,
-      "Error retrieving members: Authentication required\n",
-      1,
-      "Error connecting to Serf agent: Invalid authentication token\n",
-    ], cli);
+    assert.deepEqual(
+      [refused.code, refused.stdout, wrong.code, wrong.stdout],
+      [
+        1,
+        "Error retrieving members: Authentication required\n",
+        1,
+        "Error connecting to Serf agent: Invalid authentication token\n",
+      ],
+      cli,
+    );
   }
 }
 

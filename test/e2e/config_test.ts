@@ -202,13 +202,16 @@ testCluster("agents on [::] gossip over IPv6 and IPv4", async (cluster) => {
   /** Starts one that hears both and tells others one of its addresses. */
   const start = async (kind: Kind, name: string, ip: string, seed?: Agent) => {
     const gossip = cluster.takeAddress("::");
-    return await cluster.start({
-      kind,
-      name,
-      extraArgs: [`-advertise=${ip}:${gossip.port}`],
-      // Joined at the address of the other family than the one it tells.
-      join: seed === undefined ? [] : [`127.0.0.1:${seed.gossip.port}`],
-    }, { gossip, rpc: cluster.takeAddress("127.0.0.1") });
+    return await cluster.start(
+      {
+        kind,
+        name,
+        extraArgs: [`-advertise=${ip}:${gossip.port}`],
+        // Joined at the address of the other family than the one it tells.
+        join: seed === undefined ? [] : [`127.0.0.1:${seed.gossip.port}`],
+      },
+      { gossip, rpc: cluster.takeAddress("127.0.0.1") },
+    );
   };
   const first = await start("ours", "first", "[::1]");
   const agents = [

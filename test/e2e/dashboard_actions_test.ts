@@ -269,10 +269,10 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
       .waitFor();
     await audited("drainer", "drain old", '"old ');
     await press("Close");
-    assert.deepEqual([await tagOf(db), await tagOf(old)], [
-      undefined,
-      undefined,
-    ]);
+    assert.deepEqual(
+      [await tagOf(db), await tagOf(old)],
+      [undefined, undefined],
+    );
   });
   await step("HashiCorp's agent ends its drain as advised", async () => {
     await old.succeed("hashicorp", "tags", ["-set", "drain=yes"]);

@@ -89,8 +89,9 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
   await step(
     "hidden pages leave the connections to those in view",
     async () => {
-      const hidden = (value: boolean) =>
-        `Object.defineProperty(document, "hidden", { value: ${value}, configurable: true });
+      const hidden = (
+        value: boolean,
+      ) => `Object.defineProperty(document, "hidden", { value: ${value}, configurable: true });
       document.dispatchEvent(new Event("visibilitychange", { bubbles: true }));`;
       const hasStreams = (wanted: number) =>
         cluster.eventually(`${wanted} streams`, async () => {

@@ -40,8 +40,11 @@ function towardsTheEnd(): Uint8Array[] {
     { length: 30 },
     (_, packet) =>
       packetOf(
-        Array.from({ length: 20 }, (_, i) =>
-          query(END - 600n + BigInt(20 * packet + i), i, { name: "far" })),
+        Array.from(
+          { length: 20 },
+          (_, i) =>
+            query(END - 600n + BigInt(20 * packet + i), i, { name: "far" }),
+        ),
       ),
   );
 }

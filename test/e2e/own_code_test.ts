@@ -212,10 +212,10 @@ const FEATURES: Readonly<Record<string, Feature>> = {
           .map((seed) => `-retry-join=${seed}`),
       ],
       use: async (agent) => {
-        await cluster.start({ kind: "ours", name: "seed" }, {
-          gossip: address,
-          rpc: cluster.takeAddress(),
-        });
+        await cluster.start(
+          { kind: "ours", name: "seed" },
+          { gossip: address, rpc: cluster.takeAddress() },
+        );
         await cluster.eventually(
           "both have met",
           async () => (await agent.members()).size === 2,

@@ -94,11 +94,13 @@ testCluster(
           "the join of broken has a critical check",
           () =>
             /"broken".*?"critical:web/.test(
-              JSON.stringify(joins.records.map(({ Members }) =>
-                Members?.map(({ Name, Tags }) =>
-                  Name === "broken" && [Name, Tags.check]
-                )
-              )),
+              JSON.stringify(
+                joins.records.map(({ Members }) =>
+                  Members?.map(({ Name, Tags }) =>
+                    Name === "broken" && [Name, Tags.check]
+                  )
+                ),
+              ),
             ),
         );
       },

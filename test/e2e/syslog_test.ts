@@ -21,10 +21,10 @@ const FROM_SOURCE = [
 ];
 
 for (
-  const [name, command] of [["the executable", SERF], [
-    "the source",
-    FROM_SOURCE,
-  ]] as const
+  const [name, command] of [
+    ["the executable", SERF],
+    ["the source", FROM_SOURCE],
+  ] as const
 ) {
   for (const isAtStart of [true, false]) {
     Deno.test(

@@ -239,13 +239,13 @@ function startServices(cluster: Cluster, ports: Ports): Process {
     .map((name) => Deno.readTextFileSync(`${CERTIFICATES}/${name}`));
   const cwd = dirname(cluster.writeFile("one.pem", pem.join("")));
   const frontends = MACHINES.flatMap((machine, i) =>
-    Object.entries(SERVICES).map(([service, options]) =>
-      `frontend ${machine}_${service}
+    Object.entries(SERVICES).map((
+      [service, options],
+    ) => `frontend ${machine}_${service}
   bind 127.0.0.${i + 1}:${ports[service as Service]} ${options}
   bind 127.0.1.${i + 1}:${ports[service as Service]} ${options}
   http-request deny if { path /ready } ${service === "admin" ? "FALSE" : "TRUE"}
-  http-request return content-type text/plain string ${machine}/${service}\n`
-    )
+  http-request return content-type text/plain string ${machine}/${service}\n`)
   );
   const file = cluster.writeFile(
     "services.cfg",

@@ -119,11 +119,17 @@ Deno.test("name claim: in a cluster, each other member sends one answer", () => 
 
 Deno.test("name claim: answers of unknown peers and repeated answers do not count", () => {
   const packets: Uint8Array[] = [];
-  const { cluster, nodes } = joined(["a", "b", "c", "d"], {}, {
-    onOutput: ({ name }, output) => {
-      if (name === "a" && output.kind === "packet") packets.push(output.bytes);
+  const { cluster, nodes } = joined(
+    ["a", "b", "c", "d"],
+    {},
+    {
+      onOutput: ({ name }, output) => {
+        if (name === "a" && output.kind === "packet") {
+          packets.push(output.bytes);
+        }
+      },
     },
-  });
+  );
   const [a] = nodes as [Node];
   packets.length = 0;
   feed(cluster, a, claimOf("a"));

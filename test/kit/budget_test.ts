@@ -35,9 +35,10 @@ Deno.test("Budget.has() tells what is left, and time refills it", () => {
 });
 
 Deno.test("SourceBudgets forgets the source that spent longest ago", () => {
-  const budgets = new SourceBudgets({ perSecond: 0, burst: 1 }, {
-    sourcesMax: 2,
-  });
+  const budgets = new SourceBudgets(
+    { perSecond: 0, burst: 1 },
+    { sourcesMax: 2 },
+  );
   for (const source of ["a", "b", "a", "c"]) budgets.take(source, 1, 0);
   assert.equal(budgets.take("a", 1, 0), false);
   assert.equal(budgets.take("b", 1, 0), true);

@@ -191,10 +191,10 @@ Deno.test("readFirstJson() stops after the first value", () => {
 
 Deno.test("readFirstJson() keeps the last of repeated keys and replaces lone surrogates", () => {
   const { value } = readFirstJson('{"a":1,"__proto__":2,"a":"\\ud800"}');
-  assert.deepEqual([...value as Map<string, JsonRead>], [
-    ["a", "\ufffd"],
-    ["__proto__", 2],
-  ]);
+  assert.deepEqual(
+    [...value as Map<string, JsonRead>],
+    [["a", "\ufffd"], ["__proto__", 2]],
+  );
 });
 
 Deno.test("readFirstJson() says where keys and items stand, and where the value ends", () => {

@@ -72,17 +72,17 @@ Deno.test("NodeDriver.query() can be given up, and then reports nothing more", a
   using a = new Node("a");
   const seen: string[] = [];
   // Our own ack comes at once, but not before there is a way to give up.
-  const giveUp = a.driver.query({ name: "x", requestAck: true }, {
-    onReply: ({ from }) => seen.push(from),
-    onDone: () => seen.push("done"),
-  });
+  const giveUp = a.driver.query(
+    { name: "x", requestAck: true },
+    { onReply: ({ from }) => seen.push(from), onDone: () => seen.push("done") },
+  );
   giveUp();
   giveUp();
   const { promise, resolve } = Promise.withResolvers<void>();
-  a.driver.query({ name: "y", timeoutMs: 1 }, {
-    onReply: () => {},
-    onDone: resolve,
-  });
+  a.driver.query(
+    { name: "y", timeoutMs: 1 },
+    { onReply: () => {}, onDone: resolve },
+  );
   await promise;
   assert.deepEqual(seen, []);
 });

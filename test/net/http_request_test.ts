@@ -221,11 +221,10 @@ for (
     });
     if (expected !== undefined) {
       const { status, body, end } = await response;
-      assert.deepEqual([status, utf8Text(body), end], [
-        200,
-        "synced",
-        expected,
-      ]);
+      assert.deepEqual(
+        [status, utf8Text(body), end],
+        [200, "synced", expected],
+      );
     } else await assert.rejects(response);
   });
 }

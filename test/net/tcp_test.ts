@@ -22,24 +22,29 @@ class Notes {
       onData?: (id: number, text: string) => void;
     } = {},
   ) {
-    this.table = new StreamTable({
-      onOpened: (_from, attach) => {
-        const id = ++this.#lastId;
-        attach(id);
-        this.lines.push(`opened ${id}`);
+    this.table = new StreamTable(
+      {
+        onOpened: (_from, attach) => {
+          const id = ++this.#lastId;
+          attach(id);
+          this.lines.push(`opened ${id}`);
+        },
+        onData: (id, bytes) => {
+          const text = utf8Text(bytes);
+          this.lines.push(`data ${id} ${text}`);
+          options.onData?.(id, text);
+        },
+        onEnded: (id) => this.lines.push(`ended ${id}`),
+        onDialed: (id) => this.lines.push(`dialed ${id}`),
+        onDialFailed: (id, { why, isRefused }) =>
+          this.lines.push(
+            `failed ${id} ${why}${isRefused ? " (refused)" : ""}`,
+          ),
+        onSocketError: (kind, from = "") =>
+          this.lines.push(`${kind} ${from.split(":")[0]}`),
       },
-      onData: (id, bytes) => {
-        const text = utf8Text(bytes);
-        this.lines.push(`data ${id} ${text}`);
-        options.onData?.(id, text);
-      },
-      onEnded: (id) => this.lines.push(`ended ${id}`),
-      onDialed: (id) => this.lines.push(`dialed ${id}`),
-      onDialFailed: (id, { why, isRefused }) =>
-        this.lines.push(`failed ${id} ${why}${isRefused ? " (refused)" : ""}`),
-      onSocketError: (kind, from = "") =>
-        this.lines.push(`${kind} ${from.split(":")[0]}`),
-    }, { inboundMax: 10, ...options });
+      { inboundMax: 10, ...options },
+    );
     this.#accepting = this.table.accept(this.listener);
   }
 

@@ -109,8 +109,8 @@ async function typesForCommonJs(name: string, from: string): Promise<string> {
     `import ts from "npm:${OLDEST_TYPESCRIPT}";
      const options = { moduleResolution: ts.ModuleResolutionKind.Node10 };
      const found = ts.resolveModuleName(...${
-      JSON.stringify([name, from])
-    }, options, ts.sys);
+       JSON.stringify([name, from])
+     }, options, ts.sys);
      console.log(found.resolvedModule?.resolvedFileName);`,
   );
   return path.trim();

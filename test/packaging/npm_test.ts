@@ -25,11 +25,14 @@ const USER = fileURLToPath(new URL("npm_user.mjs", import.meta.url));
 
 Deno.test("both manifests describe the same package", () => {
   const { name, version, license } = config;
-  assert.deepEqual({ name, version, license }, {
-    name: manifest.name,
-    version: manifest.version,
-    license: manifest.license,
-  });
+  assert.deepEqual(
+    { name, version, license },
+    {
+      name: manifest.name,
+      version: manifest.version,
+      license: manifest.license,
+    },
+  );
   const scripts = Object.fromEntries(
     Object.entries(config.exports).map(([entry, source]) => [
       entry,

@@ -306,10 +306,10 @@ Deno.test("release for one system needs no other, and keeps their files", async 
   assert.equal(Deno.readTextFileSync(folder.at(`${WINDOWS}.zip`)), "old");
 
   const absent = await release(...flags, "-target=macos-arm64");
-  assert.deepEqual([absent.code, absent.stderr], [
-    1,
-    "Not in this release: macos-arm64 (there is no executable)\n",
-  ]);
+  assert.deepEqual(
+    [absent.code, absent.stderr],
+    [1, "Not in this release: macos-arm64 (there is no executable)\n"],
+  );
   const unknown = await release(...flags, "-target=linux");
   assert.deepEqual([unknown.code, unknown.stdout], [1, ""]);
   assert.match(unknown.stderr, /^Unknown target "linux"\. .* linux-x64, /);

@@ -281,7 +281,7 @@ Deno.test({
         "the command has ended",
         async () =>
           (await machine.run("systemctl is-active 'serf-root@*'")).stdout ===
-            "",
+          "",
       );
       await machine.call("pgrep -x sleep");
     });

@@ -212,17 +212,17 @@ Deno.test({
 
       // It answers that it wants a token, which is enough.
       const restarted = await script.call("restart");
-      assert.deepEqual([restarted.code, restarted.stdout], [
-        0,
-        "serf has stopped\nserf has started\n",
-      ]);
+      assert.deepEqual(
+        [restarted.code, restarted.stdout],
+        [0, "serf has stopped\nserf has started\n"],
+      );
       assert.notEqual(script.pid, pid);
 
       const stopped = await script.call("stop");
-      assert.deepEqual([stopped.code, stopped.stdout], [
-        0,
-        "serf has stopped\n",
-      ]);
+      assert.deepEqual(
+        [stopped.code, stopped.stdout],
+        [0, "serf has stopped\n"],
+      );
       assert.match(script.log(), /Gracefully shutting down agent/);
       assert.throws(() => Deno.statSync(script.pidFile));
       assert.equal(await script.code("stop"), 0);

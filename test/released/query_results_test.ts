@@ -160,7 +160,7 @@ testCluster(
         "each has run once",
         () =>
           Deno.readTextFileSync(runs).split("\n").sort().join(" ") ===
-            " a b go",
+          " a b go",
       );
     });
 

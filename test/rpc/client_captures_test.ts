@@ -54,9 +54,11 @@ function playClient(
     const kind = answered.has(seq) ? "record" : "response";
     answered.add(seq);
     const [output] = outputs;
-    assert.deepEqual([outputs.length, output?.kind, output?.seq], [
-      ...[1, kind, seq],
-    ], id);
+    assert.deepEqual(
+      [outputs.length, output?.kind, output?.seq],
+      [...[1, kind, seq]],
+      id,
+    );
     if (output?.kind === "response") {
       assert.equal(output.error, headerField(message, "Error"));
     }

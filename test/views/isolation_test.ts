@@ -51,11 +51,11 @@ function untilListed(cluster: VirtualCluster, names: string): Promise<void> {
 }
 
 for (
-  const [count, profile, runs] of [[3, "lan", 30], [5, "lan", 2], [
-    3,
-    "wan",
-    2,
-  ]] as const
+  const [count, profile, runs] of [
+    [3, "lan", 30],
+    [5, "lan", 2],
+    [3, "wan", 2],
+  ] as const
 ) {
   Deno.test(`an isolated agent keeps its ${count} servers, with the profile ${profile}`, async () => {
     // In a few runs with three members, one fails before the other is suspected.

@@ -35,11 +35,10 @@ Deno.test("a role notes a member without a result, and does not warn", () => {
   cluster.set("alive", "a b", { role: "web" });
   cluster.set("alive", "c", { role: "web", ...PENDING });
   const [web] = roleSummaries(cluster.open().published, new Set());
-  assert.deepEqual([web?.level, web?.text, web?.details], [
-    "note",
-    "2 of 3 healthy",
-    ["c has no result yet from its check web"],
-  ]);
+  assert.deepEqual(
+    [web?.level, web?.text, web?.details],
+    ["note", "2 of 3 healthy", ["c has no result yet from its check web"]],
+  );
 });
 
 Deno.test("serf why does not say that a check without a result has failed", () => {

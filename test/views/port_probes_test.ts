@@ -121,16 +121,16 @@ Deno.test("a server list probes the port that it uses, and judges each port by i
     cluster.set("alive", "b c d", { ...both, "check.api": "critical:api" });
     cluster.advance(1_000);
     assert.deepEqual([...dialed], [81]);
-    assert.deepEqual([servers(list, "api"), servers(list, "")], [
-      "a",
-      "a b c d",
-    ]);
+    assert.deepEqual(
+      [servers(list, "api"), servers(list, "")],
+      ["a", "a b c d"],
+    );
     cluster.set("failed", "b c d");
     cluster.advance(10_000);
-    assert.deepEqual([servers(list, "api"), servers(list, "")], [
-      "a",
-      "a b c d",
-    ]);
+    assert.deepEqual(
+      [servers(list, "api"), servers(list, "")],
+      ["a", "a b c d"],
+    );
     assert.equal(dialed.has(3306), port === NAMED_PORTS);
   }
 });
@@ -143,10 +143,10 @@ Deno.test("a server list with a port number probes that number", () => {
   cluster.engine.usePorts(list, ["", "9000"], cluster.nowMs);
   cluster.set("alive", "b c d", CRITICAL);
   cluster.advance(1_000);
-  assert.deepEqual([servers(list, "9000"), servers(list, "")], [
-    "a b c d",
-    "a",
-  ]);
+  assert.deepEqual(
+    [servers(list, "9000"), servers(list, "")],
+    ["a b c d", "a"],
+  );
 });
 
 Deno.test("port probes of members that no server list retains do not rebuild the list one by one", () => {
@@ -194,10 +194,10 @@ Deno.test("the replies decide as the table of the page says", () => {
 
 Deno.test("after three failed port probes a member whose agent is down stays out, until the agent is back", () => {
   for (
-    const [failures, wanted] of [[2, "a b* c* d* | shrink"], [
-      3,
-      "a b:failed c:failed d:failed",
-    ]] as const
+    const [failures, wanted] of [
+      [2, "a b* c* d* | shrink"],
+      [3, "a b:failed c:failed d:failed"],
+    ] as const
   ) {
     const { cluster, dialed } = site(() => ({
       service: dialed.length <= 3 * failures ? "refused" : "accepted",

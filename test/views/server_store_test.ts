@@ -81,11 +81,10 @@ Deno.test("the next run gets the members that have worked, and when they stopped
     ],
     [odd.name, odd.ip, odd.tags, odd.service, "failed", 5],
   );
-  assert.deepEqual([second?.name, second?.status, second?.outage?.port], [
-    "old",
-    "failed",
-    "broken",
-  ]);
+  assert.deepEqual(
+    [second?.name, second?.status, second?.outage?.port],
+    ["old", "failed", "broken"],
+  );
   assert.deepEqual(second?.outage?.otherPorts, new Map([[81, "broken"]]));
   assert.ok((second?.outage?.atMs ?? 0) <= 5 - HOUR_MS);
   assert.deepEqual(others, []);
@@ -94,11 +93,10 @@ Deno.test("the next run gets the members that have worked, and when they stopped
 Deno.test("the file of 0.2.1 opens, and the time between the runs counts", async () => {
   const saved = Date.now() - HOUR_MS;
   const stored = { addr: "10.0.0.2", port: 7946, tags: [["role", "web"]] };
-  const members = [{ name: "a", ...stored }, {
-    name: "b",
-    ...stored,
-    stopped: saved - HOUR_MS,
-  }];
+  const members = [
+    { name: "a", ...stored },
+    { name: "b", ...stored, stopped: saved - HOUR_MS },
+  ];
   using folder = tempFolder({
     servers: JSON.stringify({ members, saved, format: 1, serf: "0.2.1" }),
   });

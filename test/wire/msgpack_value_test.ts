@@ -65,10 +65,8 @@ Deno.test("decodeValue() converts keys to text, and `__proto__` is a normal key"
       "84" + "0501" + "c40161" + "02" + "c003" + "a95f5f70726f746f5f5f" + "04",
     ),
   );
-  assert.deepEqual([...value as ReadonlyMap<string, MsgpackValue>], [
-    ["5", 1],
-    ["a", 2],
-    ["null", 3],
-    ["__proto__", 4],
-  ]);
+  assert.deepEqual(
+    [...value as ReadonlyMap<string, MsgpackValue>],
+    [["5", 1], ["a", 2], ["null", 3], ["__proto__", 4]],
+  );
 });

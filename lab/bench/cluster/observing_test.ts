@@ -50,7 +50,8 @@ Deno.test("parseCounters() finds what rulesFor() counts", () => {
       { counter: { name, table: "bench", packets: 3, bytes: 270 } },
     ],
   });
-  assert.deepEqual([...parseCounters(json)], [
-    ["127.1.0.12", { packets: 3, bytes: 270 }],
-  ]);
+  assert.deepEqual(
+    [...parseCounters(json)],
+    [["127.1.0.12", { packets: 3, bytes: 270 }]],
+  );
 });

@@ -26,11 +26,16 @@ testCluster(
       logLevel: "info",
     });
     const { host: hostname, port } = cluster.takeAddress();
-    await using members = new FakeMembers(MEMBERS, 1, { hostname, port }, {
-      transport: "tcp",
-      hostname: agent.gossip.host,
-      port: agent.gossip.port,
-    });
+    await using members = new FakeMembers(
+      MEMBERS,
+      1,
+      { hostname, port },
+      {
+        transport: "tcp",
+        hostname: agent.gossip.host,
+        port: agent.gossip.port,
+      },
+    );
     await members.obey({ do: "exchange" });
     await cluster.eventually(
       "the agent knows all members",

@@ -121,10 +121,10 @@ async function age(
   ]);
   return {
     count,
-    costs: [{ ...young, restartCpuMs: youngMs }, {
-      ...old,
-      restartCpuMs: oldMs,
-    }],
+    costs: [
+      { ...young, restartCpuMs: youngMs },
+      { ...old, restartCpuMs: oldMs },
+    ],
   };
 }
 

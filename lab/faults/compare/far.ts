@@ -229,9 +229,11 @@ async function play(
   const startMs = performance.now();
   const silencesMs: number[] = [];
   if (link !== undefined) await pause(1_000 * seconds);
-  else {while (silencesMs.length < SILENCES) {
+  else {
+    while (silencesMs.length < SILENCES) {
       silencesMs.push(await timeSilence(site, a3, readers));
-    }}
+    }
+  }
   const bytes = await bytesAt(far) - bytesBefore;
   const lines = all.flatMap(({ lines }, i) => lines.slice(seen[i]));
   return {

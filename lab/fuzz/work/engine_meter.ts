@@ -91,10 +91,14 @@ export class EngineMeter {
       rejoinAfterLeave: false,
     });
     this.#nodes = MEMBERS.map((name) =>
-      this.#cluster.start(name, {
-        ...setup.serf,
-        ...(name === VICTIM ? { snapshot: { restored } } : {}),
-      }, { logLevel: "INFO", ...setup.swim })
+      this.#cluster.start(
+        name,
+        {
+          ...setup.serf,
+          ...(name === VICTIM ? { snapshot: { restored } } : {}),
+        },
+        { logLevel: "INFO", ...setup.swim },
+      )
     );
     for (const node of this.#nodes.slice(1)) {
       this.#cluster.finish(node, this.#cluster.join(node, this.victim));

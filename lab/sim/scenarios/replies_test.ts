@@ -125,10 +125,10 @@ Deno.test("all 300 members list their keys", () => {
     (engine, nowMs) => engine.changeKeys({ kind: "list" }, nowMs),
   );
   cluster.runUntil(cluster.nowMs + 60_000, () => result !== undefined);
-  assert.deepEqual([result?.error, result?.keys?.responses], [
-    undefined,
-    NODES,
-  ]);
+  assert.deepEqual(
+    [result?.error, result?.keys?.responses],
+    [undefined, NODES],
+  );
 });
 
 Deno.test("all 300 members answer `serf why`, with ages that count from their response", () => {

@@ -114,7 +114,7 @@ export class SilenceRun {
     const untilMs = (seen: Map<SimNode, Set<SimNode>>, share: number) => {
       const isDone = () =>
         victims.reduce((sum, node) => sum + (seen.get(node)?.size ?? 0), 0) >=
-          share * pairs;
+        share * pairs;
       while (!isDone() && cluster.nowMs < startMs + LIMIT_MS) this.wait(10);
       return isDone() ? cluster.nowMs - startMs : Infinity;
     };

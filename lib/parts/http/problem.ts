@@ -58,12 +58,15 @@ export class HttpProblem extends Error {
   toResponse(fields: Readonly<Record<string, unknown>> = {}): HttpResponse {
     const { status, message: detail, options } = this;
     const title = STATUS_TEXTS[status] ?? "Error";
-    return json({ title, status, detail, ...options.more, ...fields }, {
-      status,
-      headers: {
-        ...options.headers,
-        "Content-Type": "application/problem+json",
+    return json(
+      { title, status, detail, ...options.more, ...fields },
+      {
+        status,
+        headers: {
+          ...options.headers,
+          "Content-Type": "application/problem+json",
+        },
       },
-    });
+    );
   }
 }

@@ -72,12 +72,15 @@ export class MemberAddresses implements AddressSource {
 
   #askOnce(node: string, timeoutMs: number): Promise<Uint8Array | undefined> {
     return new Promise((resolve) => {
-      this.#agent.node.query({ name: QUERY, filterNodes: [node], timeoutMs }, {
-        onReply: (reply) => {
-          if (reply.kind !== "ack") resolve(reply.payload);
+      this.#agent.node.query(
+        { name: QUERY, filterNodes: [node], timeoutMs },
+        {
+          onReply: (reply) => {
+            if (reply.kind !== "ack") resolve(reply.payload);
+          },
+          onDone: () => resolve(undefined),
         },
-        onDone: () => resolve(undefined),
-      });
+      );
     });
   }
 }

@@ -98,7 +98,7 @@ export function originatorIsSlow(e: Evidence): CauseFinding | undefined {
   // counts most of them as alive.
   const isConfirmed = e.isLagging && e.own.live * 2 > e.own.known &&
     Evidence.membersWith(e.own, "answeredLate") +
-          e.testResults.filter(isLate).length >= 2;
+        e.testResults.filter(isLate).length >= 2;
   if (!isConfirmed) return undefined;
   const finding = { blamed: [e.originator], detail: "0" };
   if (e.testResults.some(isAnswered) || e.others.length > 1) return finding;

@@ -165,29 +165,50 @@ const RUN_ROWS: Readonly<Record<string, Values>> = {
 const CHECKS: Readonly<
   Record<string, readonly [object, Record<string, Values>]>
 > = {
-  http: [{ http: "http://127.0.0.1/" }, {
-    ...none("tls_verify"),
-    ...RUN_ROWS,
-    http: ["127.0.0.1:80", "ftp://a/", "http://a:b@c/", "http://127.0.0.1:0/"],
-    status: [20, 600, "1000"],
-    text: [""],
-    headers: [{ "a b": "c" }, { a: "b\n" }],
-    tls_ca_file: ["/none/ca"],
-  }],
-  tcp: [{ tcp: "127.0.0.1:80" }, {
-    ...RUN_ROWS,
-    tcp: ["80", "127.0.0.1", ":80", "127.0.0.1:0", "http://a:80", "tcp://a:80"],
-  }],
-  exec: [{ exec: "true" }, {
-    ...RUN_ROWS,
-    exec: ["/none/check", ["/none/check"]],
-  }],
-  ttl: [{ ttl: "30s" }, {
-    ...none("start"),
-    name: RUN_ROWS.name as Values,
-    service: RUN_ROWS.service as Values,
-    ttl: ["0s", "10ms"],
-  }],
+  http: [
+    { http: "http://127.0.0.1/" },
+    {
+      ...none("tls_verify"),
+      ...RUN_ROWS,
+      http: [
+        "127.0.0.1:80",
+        "ftp://a/",
+        "http://a:b@c/",
+        "http://127.0.0.1:0/",
+      ],
+      status: [20, 600, "1000"],
+      text: [""],
+      headers: [{ "a b": "c" }, { a: "b\n" }],
+      tls_ca_file: ["/none/ca"],
+    },
+  ],
+  tcp: [
+    { tcp: "127.0.0.1:80" },
+    {
+      ...RUN_ROWS,
+      tcp: [
+        "80",
+        "127.0.0.1",
+        ":80",
+        "127.0.0.1:0",
+        "http://a:80",
+        "tcp://a:80",
+      ],
+    },
+  ],
+  exec: [
+    { exec: "true" },
+    { ...RUN_ROWS, exec: ["/none/check", ["/none/check"]] },
+  ],
+  ttl: [
+    { ttl: "30s" },
+    {
+      ...none("start"),
+      name: RUN_ROWS.name as Values,
+      service: RUN_ROWS.service as Values,
+      ttl: ["0s", "10ms"],
+    },
+  ],
 };
 
 const RELOADS: Readonly<Record<string, Values>> = {
@@ -202,86 +223,108 @@ const NAMES: Readonly<Record<string, Values>> = {
 const PLUGINS: Readonly<
   Record<string, readonly [object, Record<string, Values>]>
 > = {
-  haproxy: [{ backend: "app" }, {
-    ...none("socket port haproxy"),
-    backend: ["", "a b"],
-    file: ["FOLDER"],
-    server_args: ["a\nb"],
-    slots: [-1, 1.5],
-  }],
-  nginx: [{ file: "FOLDER/servers" }, {
-    ...none("nginx"),
-    ...RELOADS,
-    file: ["FOLDER"],
-    server_args: ["a\nb", "a;"],
-  }],
-  twemproxy: [{ pool: "a" }, {
-    ...none("port restart restart_every nutcracker pid_file"),
-    pool: ["", "a b"],
-    file: ["FOLDER"],
-    stats_port: [0, 99_999, 1.5],
-  }],
-  template: [{ template: "FOLDER/in", file: "FOLDER/out" }, {
-    ...RELOADS,
-    template: ["/none/template", "FOLDER/out", "FOLDER"],
-    file: ["FOLDER/in", "FOLDER"],
-    format: ["jinja"],
-    mode: ["rw", "999", "0"],
-    check: [["true"], ["nginx", "-t", "-c", "{file"]],
-  }],
-  exec: [{ command: ["true"] }, {
-    ...none("command stays"),
-    timeout: ["0s"],
-  }],
-  "dns-forward": [{}, {
-    address: ["127.0.0.1", "10.0.0.1:99999", "a:53"],
-    domain: ["a b", "-"],
-  }],
-  "config-sync": [{ config: "app", file: "FOLDER/app.conf" }, {
-    ...none("verify"),
-    config: ["", "a b"],
-    file: ["FOLDER"],
-    mode: ["rw", "999", "0"],
-    check: [["true"], ["nginx", "-t", "-c", "{file"]],
-    ...none("reload"),
-  }],
-  "servers-file": [{ file: "FOLDER/servers" }, {
-    ...none("port pid_file"),
-    ...none("reload"),
-    file: ["FOLDER"],
-    format: ["xml"],
-    signal: ["SIGNONE", "HUP "],
-  }],
-  hosts: [{ file: "FOLDER/hosts" }, {
-    ...NAMES,
-    file: ["FOLDER"],
-    block: ["", "a\nb"],
-  }],
-  dnsmasq: [{ file: "FOLDER/members" }, {
-    ...none("pid_file"),
-    ...NAMES,
-    file: ["FOLDER"],
-    server: ["127.0.0.1", "127.0.0.1:99999", "a:53"],
-  }],
-  zone: [{ zone: "serf.example.com", file: "FOLDER/zone" }, {
-    ...none("ttl checkzone rndc views"),
-    zone: ["", "a b"],
-    file: ["FOLDER"],
-    shared_name: NAMES.shared_name as Values,
-    name_servers: [[], ["a b"]],
-    server: ["127.0.0.1", "127.0.0.1:99999", "a:53"],
-  }],
-  prometheus: [{ file: "FOLDER/targets.json" }, {
-    ...none("port"),
-    file: ["FOLDER"],
-    url: ["127.0.0.1:9090", "ftp://a/"],
-  }],
-  nagios: [{ file: "FOLDER/serf.cfg" }, {
-    ...none("config report nagios"),
-    file: ["FOLDER"],
-    host: ["", "a\nb"],
-    services: [["a\nb"]],
-  }],
+  haproxy: [
+    { backend: "app" },
+    {
+      ...none("socket port haproxy"),
+      backend: ["", "a b"],
+      file: ["FOLDER"],
+      server_args: ["a\nb"],
+      slots: [-1, 1.5],
+    },
+  ],
+  nginx: [
+    { file: "FOLDER/servers" },
+    {
+      ...none("nginx"),
+      ...RELOADS,
+      file: ["FOLDER"],
+      server_args: ["a\nb", "a;"],
+    },
+  ],
+  twemproxy: [
+    { pool: "a" },
+    {
+      ...none("port restart restart_every nutcracker pid_file"),
+      pool: ["", "a b"],
+      file: ["FOLDER"],
+      stats_port: [0, 99_999, 1.5],
+    },
+  ],
+  template: [
+    { template: "FOLDER/in", file: "FOLDER/out" },
+    {
+      ...RELOADS,
+      template: ["/none/template", "FOLDER/out", "FOLDER"],
+      file: ["FOLDER/in", "FOLDER"],
+      format: ["jinja"],
+      mode: ["rw", "999", "0"],
+      check: [["true"], ["nginx", "-t", "-c", "{file"]],
+    },
+  ],
+  exec: [{ command: ["true"] }, { ...none("command stays"), timeout: ["0s"] }],
+  "dns-forward": [
+    {},
+    { address: ["127.0.0.1", "10.0.0.1:99999", "a:53"], domain: ["a b", "-"] },
+  ],
+  "config-sync": [
+    { config: "app", file: "FOLDER/app.conf" },
+    {
+      ...none("verify"),
+      config: ["", "a b"],
+      file: ["FOLDER"],
+      mode: ["rw", "999", "0"],
+      check: [["true"], ["nginx", "-t", "-c", "{file"]],
+      ...none("reload"),
+    },
+  ],
+  "servers-file": [
+    { file: "FOLDER/servers" },
+    {
+      ...none("port pid_file"),
+      ...none("reload"),
+      file: ["FOLDER"],
+      format: ["xml"],
+      signal: ["SIGNONE", "HUP "],
+    },
+  ],
+  hosts: [
+    { file: "FOLDER/hosts" },
+    { ...NAMES, file: ["FOLDER"], block: ["", "a\nb"] },
+  ],
+  dnsmasq: [
+    { file: "FOLDER/members" },
+    {
+      ...none("pid_file"),
+      ...NAMES,
+      file: ["FOLDER"],
+      server: ["127.0.0.1", "127.0.0.1:99999", "a:53"],
+    },
+  ],
+  zone: [
+    { zone: "serf.example.com", file: "FOLDER/zone" },
+    {
+      ...none("ttl checkzone rndc views"),
+      zone: ["", "a b"],
+      file: ["FOLDER"],
+      shared_name: NAMES.shared_name as Values,
+      name_servers: [[], ["a b"]],
+      server: ["127.0.0.1", "127.0.0.1:99999", "a:53"],
+    },
+  ],
+  prometheus: [
+    { file: "FOLDER/targets.json" },
+    { ...none("port"), file: ["FOLDER"], url: ["127.0.0.1:9090", "ftp://a/"] },
+  ],
+  nagios: [
+    { file: "FOLDER/serf.cfg" },
+    {
+      ...none("config report nagios"),
+      file: ["FOLDER"],
+      host: ["", "a\nb"],
+      services: [["a\nb"]],
+    },
+  ],
 };
 
 /** Wrong for each tag about services. */

@@ -197,22 +197,26 @@ Deno.test("k8s: asks the Kubernetes API with the token of the pod", async () => 
       kind: "EndpointSliceList",
       apiVersion: "discovery.k8s.io/v1",
       metadata: { resourceVersion: "5" },
-      items: [{
-        addressType: "IPv4",
-        ports: [{ name: "http", port: 80 }, { name: "serf", port: 7000 }],
-        endpoints: [
-          { addresses: ["10.0.0.1"], conditions: { ready: true } },
-          { addresses: ["10.0.0.2"], conditions: { ready: false } },
-          {
-            addresses: ["10.0.0.3"],
-            conditions: { ready: false, terminating: true },
-          },
-        ],
-      }, {
-        addressType: "IPv6",
-        ports: [{ name: "http", port: 80 }],
-        endpoints: [{ addresses: ["2001:db8::1"], conditions: {} }],
-      }, { addressType: "IPv4", ports: null, endpoints: null }],
+      items: [
+        {
+          addressType: "IPv4",
+          ports: [{ name: "http", port: 80 }, { name: "serf", port: 7000 }],
+          endpoints: [
+            { addresses: ["10.0.0.1"], conditions: { ready: true } },
+            { addresses: ["10.0.0.2"], conditions: { ready: false } },
+            {
+              addresses: ["10.0.0.3"],
+              conditions: { ready: false, terminating: true },
+            },
+          ],
+        },
+        {
+          addressType: "IPv6",
+          ports: [{ name: "http", port: 80 }],
+          endpoints: [{ addresses: ["2001:db8::1"], conditions: {} }],
+        },
+        { addressType: "IPv4", ports: null, endpoints: null },
+      ],
     });
   });
   // No name server is asked.
@@ -235,10 +239,13 @@ Deno.test("k8s: asks the Kubernetes API with the token of the pod", async () => 
   folder.write("token", token);
   assert.deepEqual(await askAt("k8s:dev/label=app=serf"), expected);
   const path = "/apis/discovery.k8s.io/v1/namespaces";
-  assert.deepEqual([requests[0], requests.at(-1)], [
-    `${path}/prod/endpointslices kubernetes.io/service-name=serf`,
-    `${path}/dev/endpointslices app=serf`,
-  ]);
+  assert.deepEqual(
+    [requests[0], requests.at(-1)],
+    [
+      `${path}/prod/endpointslices kubernetes.io/service-name=serf`,
+      `${path}/dev/endpointslices app=serf`,
+    ],
+  );
 
   // The port that kubectl uses comes first.
   Deno.env.set("KUBERNETES_SERVICE_PORT", `${server.addr.port}`);

@@ -256,11 +256,10 @@ Deno.test("-check -format=report prints everything as one document", async () =>
       users: "no key: anyone may join",
     },
   ]);
-  assert.deepEqual([rpc.address, rpc.reach, rpc.token], [
-    address,
-    reach,
-    false,
-  ]);
+  assert.deepEqual(
+    [rpc.address, rpc.reach, rpc.token],
+    [address, reach, false],
+  );
   assert.deepEqual(gossip, { bind: "0.0.0.0", reach, advertise: null });
   assert.deepEqual(others, {
     encryption: { on: false, keys_from: null, keys: null, mode: null },

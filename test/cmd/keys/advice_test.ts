@@ -127,10 +127,11 @@ testVirtual(
 );
 
 for (
-  const command of [["rollout", "deploy", "v1"], ["drain", "b"], [
-    "event",
-    "deploy",
-  ]]
+  const command of [
+    ["rollout", "deploy", "v1"],
+    ["drain", "b"],
+    ["event", "deploy"],
+  ]
 ) {
   testVirtual(
     `serf ${command[0]} works with the token that its refusal advises`,

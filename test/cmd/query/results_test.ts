@@ -114,10 +114,10 @@ Deno.test("a handler that gets its turn in time runs", async () => {
     () => b.lines.some((line) => /: restart$/.test(line)),
   );
   fleet.release();
-  assert.deepEqual([(await slow).rows, (await restart).rows], [
-    ["b failed"],
-    ["b ok"],
-  ]);
+  assert.deepEqual(
+    [(await slow).rows, (await restart).rows],
+    [["b failed"], ["b ok"]],
+  );
 });
 
 Deno.test("the answer of a program does not hide a failed handler", async () => {

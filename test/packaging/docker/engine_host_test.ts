@@ -14,8 +14,8 @@ import { until } from "../../tools/until.ts";
 /** A test that never ends, with a daemon in a control group of its own. */
 const ENDLESS_TEST = `
   import { EngineHost } from "${
-  import.meta.resolve("../../tools/containers/engine_host.ts")
-}";
+    import.meta.resolve("../../tools/containers/engine_host.ts")
+  }";
   const host = await EngineHost.start();
   await host.startDaemon("test", \`
     for root in $(findmnt -nlo TARGET -t cgroup,cgroup2); do

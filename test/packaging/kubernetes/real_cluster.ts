@@ -135,8 +135,8 @@ Deno.test({
       }
       await host.call(`
         kubectl delete --ignore-not-found --cascade=foreground -f ${
-        manifest(name)
-      }
+          manifest(name)
+        }
         kubectl delete --ignore-not-found pod/lb secret/serf`);
     }
   },
@@ -237,10 +237,10 @@ async function testStatefulSet(
     );
     const statusOf = (path: string) =>
       host.call(`curl -so /dev/null -w '%{http_code}' ${address}:7380/${path}`);
-    assert.deepEqual([await statusOf("healthz"), await statusOf("readyz")], [
-      "200",
-      "503",
-    ]);
+    assert.deepEqual(
+      [await statusOf("healthz"), await statusOf("readyz")],
+      ["200", "503"],
+    );
   });
 }
 

@@ -47,11 +47,11 @@ Deno.test("the first result counts at once, later ones after `fall` and `rise`",
 
 Deno.test("a surprising result is confirmed soon", () => {
   for (
-    const [interval, outS, backS] of [["5s", 7, 6], ["10s", 12, 11], [
-      "60s",
-      72,
-      66,
-    ]] as const
+    const [interval, outS, backS] of [
+      ["5s", 7, 6],
+      ["10s", 12, 11],
+      ["60s", 72, 66],
+    ] as const
   ) {
     const time = new Timeline({ web: failing([100, 300]) });
     time.replace(specOf({ name: "web", interval }));

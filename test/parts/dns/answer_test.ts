@@ -189,11 +189,10 @@ Deno.test("addresses of targets are left out when they do not fit", () => {
     Array.from({ length: 30 }, (_, i) => viewMember(`web${i + 1}`, WEB)),
   );
   const { answers, additionals, flag_tc } = ask(zone, "_web._tcp.serf", "SRV");
-  assert.deepEqual([answers.length, additionals.length, flag_tc], [
-    30,
-    1,
-    false,
-  ]);
+  assert.deepEqual(
+    [answers.length, additionals.length, flag_tc],
+    [30, 1, false],
+  );
 });
 
 Deno.test("answers are shuffled, and repeat the question as it was written", () => {

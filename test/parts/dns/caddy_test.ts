@@ -37,9 +37,11 @@ Deno.test("Caddy spares a backup, and has no servers without the agent", {
 http://${front.text} {
   bind ${front.host}
 ${
-    recipe.replace(/8080|127\.0\.0\.1:7353/g, (old) =>
-      old === "8080" ? `${port}` : dnsAddr)
-  }}
+  recipe.replace(
+    /8080|127\.0\.0\.1:7353/g,
+    (old) => old === "8080" ? `${port}` : dnsAddr,
+  )
+}}
 `;
   const path = cluster.writeFile("Caddyfile", config);
   const { folder } = cluster;

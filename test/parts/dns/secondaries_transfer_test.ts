@@ -115,11 +115,10 @@ Deno.test("transferZone() refuses other domains, and waits for the cluster", () 
 
 Deno.test("encodeNotify() names the zone and its serial number", () => {
   const { opcode, questions, answers } = read(encodeNotify(5, zoneOf([])));
-  assert.deepEqual([opcode, questions[0]?.name, questions[0]?.type], [
-    "NOTIFY",
-    "serf",
-    "SOA",
-  ]);
+  assert.deepEqual(
+    [opcode, questions[0]?.name, questions[0]?.type],
+    ["NOTIFY", "serf", "SOA"],
+  );
   assert.equal(answers[0]?.data.serial, 100);
 });
 

@@ -24,11 +24,14 @@ const changes = fc.array(
     name: fc.constantFrom("a", "A", "b", "c.x", "d", "e"),
     isLastOfBatch: fc.boolean(),
     isForgotten: fc.constantFrom(false, false, true),
-    tags: fc.record({
-      role: fc.constantFrom("web", "Web", "a.b"),
-      port: fc.constant("80"),
-      addr: fc.constant("10.0.0.9"),
-    }, { requiredKeys: [] }),
+    tags: fc.record(
+      {
+        role: fc.constantFrom("web", "Web", "a.b"),
+        port: fc.constant("80"),
+        addr: fc.constant("10.0.0.9"),
+      },
+      { requiredKeys: [] },
+    ),
   }),
   { maxLength: 20, size: "max" },
 );

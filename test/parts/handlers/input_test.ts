@@ -157,11 +157,14 @@ Deno.test("handlerEnvironment() replaces each invalid character of a tag by one 
 
 Deno.test("handlerEnvironment() has an empty role without a tag, and 64-bit times", () => {
   const event = queryEvent({ name: "q", ltime: 2n ** 64n - 1n });
-  assert.deepEqual({ ...handlerEnvironment(event, member("n")) }, {
-    SERF_EVENT: "query",
-    SERF_SELF_NAME: "n",
-    SERF_SELF_ROLE: "",
-    SERF_QUERY_NAME: "q",
-    SERF_QUERY_LTIME: "18446744073709551615",
-  });
+  assert.deepEqual(
+    { ...handlerEnvironment(event, member("n")) },
+    {
+      SERF_EVENT: "query",
+      SERF_SELF_NAME: "n",
+      SERF_SELF_ROLE: "",
+      SERF_QUERY_NAME: "q",
+      SERF_QUERY_LTIME: "18446744073709551615",
+    },
+  );
 });

@@ -201,10 +201,10 @@ Deno.test("a query that loses its place among the waiting events is not-started"
 
 Deno.test("serf query -results refuses -no-ack", async () => {
   const { code, stdout } = await serf(["query", "-results", "-no-ack", "job"]);
-  assert.deepEqual([code, stdout], [
-    1,
-    "Error: -results needs the acks that -no-ack turns off\n",
-  ]);
+  assert.deepEqual(
+    [code, stdout],
+    [1, "Error: -results needs the acks that -no-ack turns off\n"],
+  );
 });
 
 Deno.test("no output of a member can control the terminal, or look like the row of another", () => {

@@ -143,9 +143,12 @@ Deno.test("the OpenAPI document has what generators of clients need", async () =
       .map(({ name }: { name: string }) => name);
   assert.deepEqual(namesIn("header"), ["If-None-Match", "Prefer"]);
   const tag = parameters.find(({ name }: { name: string }) => name === "tag");
-  assert.deepEqual([tag.explode, tag.schema.propertyNames], [true, {
-    pattern: "^tag\\.",
-  }]);
+  assert.deepEqual(
+    [tag.explode, tag.schema.propertyNames],
+    [true, {
+      pattern: "^tag\\.",
+    }],
+  );
   const { responses } = paths["/readyz"].get;
   assert.deepEqual(responses[503], responses[200]);
   const problem = responses.default.content["application/problem+json"].schema;

@@ -42,11 +42,10 @@ Deno.test("the journal has the size and digest of a file, so files push no recor
   assert.equal(records.length, 101);
   assert.equal(records[0]?.payload, "v1");
   const { payload, payload_bytes, payload_sha256 } = records[100] ?? {};
-  assert.deepEqual([payload, payload_bytes, payload_sha256], [
-    undefined,
-    FILE.length,
-    createHash("sha256").update(FILE).digest("hex"),
-  ]);
+  assert.deepEqual(
+    [payload, payload_bytes, payload_sha256],
+    [undefined, FILE.length, createHash("sha256").update(FILE).digest("hex")],
+  );
 });
 
 Deno.test("the journal keeps a small file, and any payload of an ordinary query", async () => {

@@ -161,17 +161,21 @@ const HARMLESS_MEMBERS = HOSTILE.map((_, i) =>
   viewMember(`m${i}`, { port: "80", [`t${i}`]: "1" }, { ip: `10.0.0.${i}` })
 );
 const HOSTILE_MEMBERS = HOSTILE.map((text, i) =>
-  viewMember(text, {
-    role: text,
-    slot: text,
-    weight: text,
-    // This one means what it says.
-    ...(text === "true" ? {} : { backup: text, drain: text }),
-    ...(ADDRESS.test(text) ? {} : { addr: text }),
-    "port.x": text,
-    port: "80",
-    [text]: "1",
-  }, { ip: `10.0.0.${i}` })
+  viewMember(
+    text,
+    {
+      role: text,
+      slot: text,
+      weight: text,
+      // This one means what it says.
+      ...(text === "true" ? {} : { backup: text, drain: text }),
+      ...(ADDRESS.test(text) ? {} : { addr: text }),
+      "port.x": text,
+      port: "80",
+      [text]: "1",
+    },
+    { ip: `10.0.0.${i}` },
+  )
 );
 
 async function openPlugin(json: EntryJson): Promise<Plugin> {

@@ -82,9 +82,11 @@ Deno.test(
         script.replaceAll("/run/", `${folder}/`)
       })`,
     );
-    const web1 = viewMember("web1", { role: "web", port: "8080" }, {
-      ip: "10.0.0.1",
-    });
+    const web1 = viewMember(
+      "web1",
+      { role: "web", port: "8080" },
+      { ip: "10.0.0.1" },
+    );
     await using plugin = await PluginBench.start(
       { use: "exec", command: ["/bin/sh", file] },
       [web1, viewMember("dead", {}, { status: "failed" })],

@@ -193,9 +193,9 @@ Deno.test("a push stays private if a member of 0.2.15 reports it too", () => {
     assert.equal(table.get("app")?.isPrivate, true);
     table.put({ ...plain, sha256: "2".repeat(64), pushedMs: 2 });
     const [later] = decodePushedTable(encodePushedTable(table.all()));
-    assert.deepEqual([later?.isPrivate, later?.before?.[0]?.isPrivate], [
-      undefined,
-      true,
-    ]);
+    assert.deepEqual(
+      [later?.isPrivate, later?.before?.[0]?.isPrivate],
+      [undefined, true],
+    );
   }
 });

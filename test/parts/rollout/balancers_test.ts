@@ -21,10 +21,13 @@ function listing(
 
 Deno.test("refreshDown() forgets what a load balancer had down once its agent is gone", async () => {
   const answers = new Map([["lb1", hasDown("w1")], ["lb2", hasDown("w2")]]);
-  const balancers = new Balancers({
-    ...listing(() => [...answers.keys()]),
-    ask: () => Promise.resolve({ acks: new Set(answers.keys()), answers }),
-  }, { isAwaited: () => true });
+  const balancers = new Balancers(
+    {
+      ...listing(() => [...answers.keys()]),
+      ask: () => Promise.resolve({ acks: new Set(answers.keys()), answers }),
+    },
+    { isAwaited: () => true },
+  );
   await balancers.refreshDown(["lb1", "lb2"]);
   assert.deepEqual([...balancers.down], ["w1", "w2"]);
 
@@ -39,10 +42,13 @@ Deno.test("refreshDown() forgets what a load balancer had down once its agent is
 
 Deno.test("an agent that has ever answered is not taken for HashiCorp's", async () => {
   const answers = new Map([["lb", hasDown("w1")]]);
-  const balancers = new Balancers({
-    ...listing(() => ["lb", "theirs"]),
-    ask: () => Promise.resolve({ acks: new Set(["lb", "theirs"]), answers }),
-  }, { isAwaited: () => true });
+  const balancers = new Balancers(
+    {
+      ...listing(() => ["lb", "theirs"]),
+      ask: () => Promise.resolve({ acks: new Set(["lb", "theirs"]), answers }),
+    },
+    { isAwaited: () => true },
+  );
   await balancers.refreshDown(["lb"]);
   answers.clear();
   const check = balancers.check(true);
@@ -57,18 +63,21 @@ Deno.test("a load balancer that cannot follow ends the wait at once, even if ano
     ["lb1", { ...late, isStuck: true, text: "line 7 lists it" }],
     ["lb2", late],
   ]);
-  const check = new Balancers({
-    ...listing(() => [...answers.keys()]),
-    ask: () => Promise.resolve({ acks: new Set(answers.keys()), answers }),
-  }, { isAwaited: () => true }).check(true);
+  const check = new Balancers(
+    {
+      ...listing(() => [...answers.keys()]),
+      ask: () => Promise.resolve({ acks: new Set(answers.keys()), answers }),
+    },
+    { isAwaited: () => true },
+  ).check(true);
   const wait = await pollBalancers(() => check(["w1"]), {
     now: () => 0,
     pause: () => assert.fail("It has waited"),
   });
-  assert.deepEqual([wait?.text, wait?.agents], [
-    "lb1 can still send requests: line 7 lists it",
-    ["lb1"],
-  ]);
+  assert.deepEqual(
+    [wait?.text, wait?.agents],
+    ["lb1 can still send requests: line 7 lists it", ["lb1"]],
+  );
 });
 
 for (
@@ -83,10 +92,13 @@ for (
     const answers = new Map<string, RolloutAnswer>([
       ["lb", { ...hasDown("w1"), plugins: "late", checkTimes }],
     ]);
-    const balancers = new Balancers({
-      ...listing(() => ["lb"]),
-      ask: () => Promise.resolve({ acks: new Set(["lb"]), answers }),
-    }, { isAwaited: () => true });
+    const balancers = new Balancers(
+      {
+        ...listing(() => ["lb"]),
+        ask: () => Promise.resolve({ acks: new Set(["lb"]), answers }),
+      },
+      { isAwaited: () => true },
+    );
     const check = balancers.check(false);
     let nowMs = 0;
     await pollBalancers(() => check(["w1"]), {

@@ -16,18 +16,21 @@ async function balancersWith(
   afterDrain: Partial<RolloutAnswer> = {},
 ): Promise<Balancers> {
   const answer = { id: "", state: "unknown", plugins: "ready", down } as const;
-  const balancers = new Balancers({
-    members: () => Promise.resolve([{ name: "lb", status: "alive" }]),
-    recentlyLeft: (names) => Promise.resolve(names),
-    ask: (request) =>
-      Promise.resolve({
-        acks: new Set(["lb"]),
-        answers: new Map([["lb", {
-          ...answer,
-          ...("asks" in request && afterDrain),
-        }]]),
-      }),
-  }, { isAwaited: () => true });
+  const balancers = new Balancers(
+    {
+      members: () => Promise.resolve([{ name: "lb", status: "alive" }]),
+      recentlyLeft: (names) => Promise.resolve(names),
+      ask: (request) =>
+        Promise.resolve({
+          acks: new Set(["lb"]),
+          answers: new Map([["lb", {
+            ...answer,
+            ...("asks" in request && afterDrain),
+          }]]),
+        }),
+    },
+    { isAwaited: () => true },
+  );
   await balancers.refreshDown(["lb"]);
   return balancers;
 }

@@ -47,16 +47,20 @@ Deno.test("a drain is refused exactly if it takes the last server of a list", ()
       const isHarmful = together.some(isEmptied) ||
         !isAfter && site.some(isEmptied);
       const memberOf = (name: string) =>
-        viewMember(name, {
-          port: "80",
-          ...(!noApi.has(name) && { "port.api": "81" }),
-          ...(weightless.has(name) && { weight: "0" }),
-          ...(sick.has(name) && { check: "critical:web" }),
-          ...(sickApi.has(name) && { "check.api": "critical:api" }),
-          ...(backup.has(name) && { backup: "yes" }),
-          ...((drained.has(name) || isAfter && wave.has(name)) &&
-            { drain: "yes" }),
-        }, { status: away.has(name) ? "left" : "alive" });
+        viewMember(
+          name,
+          {
+            port: "80",
+            ...(!noApi.has(name) && { "port.api": "81" }),
+            ...(weightless.has(name) && { weight: "0" }),
+            ...(sick.has(name) && { check: "critical:web" }),
+            ...(sickApi.has(name) && { "check.api": "critical:api" }),
+            ...(backup.has(name) && { backup: "yes" }),
+            ...((drained.has(name) || isAfter && wave.has(name)) &&
+              { drain: "yes" }),
+          },
+          { status: away.has(name) ? "left" : "alive" },
+        );
       const lists = site.map(({ port, selected, down }) => ({
         plugin: port,
         port,

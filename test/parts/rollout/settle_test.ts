@@ -242,11 +242,10 @@ testVirtual(
       () => isFlapping ? loop(3, 3)(cluster.nowMs / 1_000, 0) as number : 0,
     );
     const site = await Site.start(cluster, {
-      checks: [{ name: "web", exec: ["health"] }, {
-        name: "lag",
-        exec: ["lag"],
-        interval: "2s",
-      }],
+      checks: [
+        { name: "web", exec: ["health"] },
+        { name: "lag", exec: ["lag"], interval: "2s" },
+      ],
     });
     for (const release of ["typo", "bad"]) {
       site.releases.set("bad", loop(4, 5));
@@ -279,10 +278,10 @@ testVirtual(
       return 0;
     });
     const site = await Site.start(cluster, {
-      checks: [{ name: "web", exec: ["health"] }, {
-        name: "locked",
-        exec: ["locked"],
-      }],
+      checks: [
+        { name: "web", exec: ["health"] },
+        { name: "locked", exec: ["locked"] },
+      ],
     });
     const command = site.spawn("v2", "-settle=2m");
     // The verification after the handler, and the recheck, have runs of their own.

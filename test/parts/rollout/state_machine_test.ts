@@ -174,10 +174,10 @@ Deno.test("an abort kills handlers or undoes the drain, for its rollout name onl
 });
 
 Deno.test("an abort reports the rollout whose handlers run, and none that has ended", () => {
-  const [beginNext, abort] = [{ ...BEGIN, id: "r2" }, {
-    ...ABORT,
-    by: "other",
-  }];
+  const [beginNext, abort] = [
+    { ...BEGIN, id: "r2" },
+    { ...ABORT, by: "other" },
+  ];
   assert.equal(new TestMember(BEGIN, END).send(abort).id, "");
   assert.equal(new TestMember(BEGIN, RUN, END, beginNext).send(abort).id, "r1");
   const member = new TestMember(BEGIN, ABORT, beginNext, { ...RUN, id: "r2" });

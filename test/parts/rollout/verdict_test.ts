@@ -120,9 +120,12 @@ testVirtual(
         "-format=json",
         ...flags,
       );
-      assert.deepEqual([code, JSON.parse(stdout).unverified], [0, [
-        { name: "n1", reason: "no health check has tested the release" },
-      ]]);
+      assert.deepEqual(
+        [code, JSON.parse(stdout).unverified],
+        [0, [
+          { name: "n1", reason: "no health check has tested the release" },
+        ]],
+      );
     }
     await cluster.at("n1").serf("drain");
     await cluster.spread();
@@ -166,10 +169,13 @@ for (const age of [5, 15]) {
 }
 
 for (
-  const [signal, flags] of [["SIGSTKFLT", []], ["SIGKILL", [
-    "-resume",
-    "-retry",
-  ]]] as const
+  const [signal, flags] of [
+    ["SIGSTKFLT", []],
+    ["SIGKILL", [
+      "-resume",
+      "-retry",
+    ]],
+  ] as const
 ) {
   testVirtual(
     `a broken check is no older problem after ${signal} and [${flags}]`,
@@ -191,10 +197,10 @@ testVirtual(
   async (cluster) => {
     cluster.install("df", (_, { name }) => name === "n2" ? 2 : 0);
     const site = await Site.start(cluster, {
-      checks: [{ name: "web", exec: ["health"], start: "1m" }, {
-        name: "disk",
-        exec: ["df"],
-      }],
+      checks: [
+        { name: "web", exec: ["health"], start: "1m" },
+        { name: "disk", exec: ["df"] },
+      ],
     });
     site.releases.set("slow", downIn([0, 40]));
     const { code, stdout, stderr } = await site.deploy("slow");
@@ -216,10 +222,10 @@ for (const signal of ["SIGINT", "SIGKILL"] as const) {
       assert.equal((await deploy(fleet, "v2", "-where=status=alive")).code, 0);
       assert.equal((await deploy(fleet, "v2", "-where=name=n0|n2")).code, 1);
       const missed = await deploy(fleet, "v3", "-format=json");
-      assert.deepEqual([missed.code, JSON.parse(missed.stdout).error], [
-        3,
-        null,
-      ]);
+      assert.deepEqual(
+        [missed.code, JSON.parse(missed.stdout).error],
+        [3, null],
+      );
       assert.equal(statesOf(missed), "n0 ok, n1 ok, n2 no-answer");
 
       await cluster.at("n2").restart();

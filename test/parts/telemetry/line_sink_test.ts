@@ -248,11 +248,10 @@ Deno.test("LineSink follows its receiver's name within 30 s, and loses no line",
   await stage.pass(30_000);
   stage.sink.push("b\n");
   await stage.pass(100_000);
-  assert.deepEqual([stage.packets, stage.connects, stage.closes], [
-    ["a\n", "b\n"],
-    2,
-    1,
-  ]);
+  assert.deepEqual(
+    [stage.packets, stage.connects, stage.closes],
+    [["a\n", "b\n"], 2, 1],
+  );
   assert.deepEqual(stage.log, [
     "[INFO] agent: Following statsd at there:1 to its new address",
   ]);

@@ -228,10 +228,10 @@ testVirtual(
       encrypt_verify_outgoing: name === "a",
     }));
     const { level, text } = await doctor(a, "keys");
-    assert.deepEqual([level, text], [
-      "warn",
-      "1 member has not reported any keys",
-    ]);
+    assert.deepEqual(
+      [level, text],
+      ["warn", "1 member has not reported any keys"],
+    );
   },
 );
 

@@ -170,10 +170,10 @@ Deno.test("a member is healthy only if it gets traffic, or is not meant to", () 
   const { cause, work } = reportWith({
     traffic: { getsTraffic: true, lists: [], emptyLists: [] },
   });
-  assert.deepEqual([cause, work?.text], [
-    "healthy",
-    "No load balancer at lb selects it",
-  ]);
+  assert.deepEqual(
+    [cause, work?.text],
+    ["healthy", "No load balancer at lb selects it"],
+  );
 });
 
 Deno.test("the verdict says that this agent has lately taken the member out", () => {

@@ -121,10 +121,11 @@ Deno.test("a member that has answered the question of all has not crashed", () =
 
 Deno.test("loss is counted, and is no filter or small MTU", () => {
   for (
-    const x of [LOSSY, { ...LOSSY, longMs: undefined }, {
-      ...LOSSY,
-      stream: "failed",
-    }] as const
+    const x of [
+      LOSSY,
+      { ...LOSSY, longMs: undefined },
+      { ...LOSSY, stream: "failed" },
+    ] as const
   ) {
     assert.equal(judge({ x, b: GOOD, c: GOOD }), "lossy: x");
   }
@@ -217,9 +218,12 @@ Deno.test("two readings, and two faults, are both given", () => {
   assert.match(ask({ x: SILENT, b: GOOD }).advice, /crashed behind a firewall/);
   const checks = [{ name: "web", isCritical: true, output: "", since: "" }];
   const { cause, also } = ask({ x: SHORT_ONLY, b: SHORT_ONLY }, {}, { checks });
-  assert.deepEqual([cause, also?.map((each) => each.cause)], ["checkFails", [
-    "mtu",
-  ]]);
+  assert.deepEqual(
+    [cause, also?.map((each) => each.cause)],
+    ["checkFails", [
+      "mtu",
+    ]],
+  );
 });
 
 Deno.test("is healthy says what was looked at", () => {
@@ -247,10 +251,13 @@ Deno.test("is healthy says what was looked at", () => {
 
 Deno.test("a planned or an old restart needs no action", () => {
   const adviceAfter = (end: FactName, agoSeconds: number) =>
-    ask({ x: GOOD }, {
-      a: observations([fact(end, agoSeconds + 5)]),
-      x: observations([fact("started", agoSeconds, { value: 1 })]),
-    }).advice;
+    ask(
+      { x: GOOD },
+      {
+        a: observations([fact(end, agoSeconds + 5)]),
+        x: observations([fact("started", agoSeconds, { value: 1 })]),
+      },
+    ).advice;
   assert.equal(adviceAfter("failed", 10), "Its log says why it exited.");
   assert.equal(
     adviceAfter("left", 10),
@@ -264,14 +271,18 @@ Deno.test("a planned or an old restart needs no action", () => {
 
 Deno.test("a dead member gets no traffic from a list that nobody has", () => {
   const textWith = (lists: readonly string[], hasLists = true) =>
-    ask({ x: REFUSED }, {}, {
-      hasLists,
-      traffic: {
-        getsTraffic: true,
-        retained: "because no server is healthy",
-        lists,
+    ask(
+      { x: REFUSED },
+      {},
+      {
+        hasLists,
+        traffic: {
+          getsTraffic: true,
+          retained: "because no server is healthy",
+          lists,
+        },
       },
-    }).work?.text ?? "";
+    ).work?.text ?? "";
   assert.match(
     textWith([]),
     /^No plug-in at a has it in a server list\. A server list for its role would retain it/,
@@ -281,14 +292,19 @@ Deno.test("a dead member gets no traffic from a list that nobody has", () => {
 });
 
 Deno.test("a lost member is gone if a live member has its address", () => {
-  const { cause, verdict, certain } = ask({ x: REFUSED }, {}, {
-    traffic: { getsTraffic: false, addressOwner: "api", lists: [] },
-  });
-  assert.deepEqual([cause, verdict, certain], [
-    "replaced",
-    "x is gone, and the live member api has its address now",
-    true,
-  ]);
+  const { cause, verdict, certain } = ask(
+    { x: REFUSED },
+    {},
+    { traffic: { getsTraffic: false, addressOwner: "api", lists: [] } },
+  );
+  assert.deepEqual(
+    [cause, verdict, certain],
+    [
+      "replaced",
+      "x is gone, and the live member api has its address now",
+      true,
+    ],
+  );
 });
 
 Deno.test("a member that answers is not healthy while it is listed as leaving", () => {

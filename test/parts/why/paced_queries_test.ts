@@ -52,8 +52,10 @@ Deno.test("PacedQueries starts waiting looks in their order, also after a failur
   await Promise.all(
     [..."abc"].map((each) =>
       assert.rejects(
-        queries.resultFor(each, () =>
-          Promise.reject(new Error(`${sent.push(each)}`))),
+        queries.resultFor(
+          each,
+          () => Promise.reject(new Error(`${sent.push(each)}`)),
+        ),
       )
     ),
   );

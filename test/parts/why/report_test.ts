@@ -70,10 +70,11 @@ Deno.test("a refused connection proves that the network of the originator works"
       subject: "x",
       originator: "a",
       observations: new Map([["a", observationsWith()]]),
-      testResults: new Map([["x", testResult], ["b", companion], [
-        "c",
-        companion,
-      ]]),
+      testResults: new Map([
+        ["x", testResult],
+        ["b", companion],
+        ["c", companion],
+      ]),
     });
     return `${cause} ${blamed}`;
   };

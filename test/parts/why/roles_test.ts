@@ -96,8 +96,8 @@ Deno.test("a fully drained role is a problem only if a load balancer is left wit
     error: null,
     traffic: listSummary(published, "", new Set()),
   }]);
-  assert.deepEqual([roles[0]?.level, plugins[0]?.caused_by_role], [
-    "fail",
-    "web",
-  ]);
+  assert.deepEqual(
+    [roles[0]?.level, plugins[0]?.caused_by_role],
+    ["fail", "web"],
+  );
 });

@@ -20,13 +20,17 @@ export class AutoJoinerBench {
   constructor(snapshot = "", options: SerfOptions = {}) {
     const restored = readText(snapshot);
     this.parts = new Parts({ snapshot: { restored }, ...options });
-    this.finder = new AutoJoiner(this.parts.core, {
-      seek: ({ address, refusePeer }, _ignoreOld, onEnd) => {
-        this.passHandshake = () => void refusePeer?.([]);
-        this.tries.push([this.parts.core.nowMs, address]);
-        this.#joins.push(onEnd);
+    this.finder = new AutoJoiner(
+      this.parts.core,
+      {
+        seek: ({ address, refusePeer }, _ignoreOld, onEnd) => {
+          this.passHandshake = () => void refusePeer?.([]);
+          this.tries.push([this.parts.core.nowMs, address]);
+          this.#joins.push(onEnd);
+        },
       },
-    }, { isInherited: false, forget: (name) => this.givenUp.push(name) });
+      { isInherited: false, forget: (name) => this.givenUp.push(name) },
+    );
     this.finder.start();
   }
 

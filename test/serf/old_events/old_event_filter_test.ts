@@ -47,7 +47,7 @@ function knowEachOther(cluster: EngineCluster, nodes: readonly Node[]): void {
   const isTrue = () =>
     nodes.every(({ engine }) =>
       engine.members().filter(({ status }) => status === "alive").length ===
-        count
+      count
     );
   cluster.runUntil(isTrue, EXCHANGES_MS, "know each other");
 }

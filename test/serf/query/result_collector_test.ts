@@ -143,10 +143,11 @@ Deno.test("a silent member gets the time of an ordinary query, unless there is a
 Deno.test("a member that is cut off during a long job reports its result when it is back", () => {
   // The last cut comes before the member has reported that its handler runs.
   for (
-    const [jobMs, cutMs] of [[8_000, 3_000], [35_000, 3_000], [
-      35_000,
-      100,
-    ]] as const
+    const [jobMs, cutMs] of [
+      [8_000, 3_000],
+      [35_000, 3_000],
+      [35_000, 100],
+    ] as const
   ) {
     const cluster = new ResultCluster(3, { seed: 1 });
     const { sim } = cluster;

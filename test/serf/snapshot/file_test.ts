@@ -62,10 +62,10 @@ for (const entry of FILES) {
 
 Deno.test("readSnapshot() keeps members in the order of their last lines", () => {
   const text = "alive: a 1.1.1.1:1\nalive: b 1.1.1.1:2\nalive: a 1.1.1.1:3\n";
-  assert.deepEqual([...readText(text).members], [
-    ["b", "1.1.1.1:2"],
-    ["a", "1.1.1.1:3"],
-  ]);
+  assert.deepEqual(
+    [...readText(text).members],
+    [["b", "1.1.1.1:2"], ["a", "1.1.1.1:3"]],
+  );
 });
 
 Deno.test("readSnapshot() cuts NULs, and the torn line before them", () => {

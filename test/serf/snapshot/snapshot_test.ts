@@ -295,8 +295,8 @@ Deno.test("Snapshot holds no tags of reaped members, however many had left", asy
       return new WeakRef(tags);
     };
     const names = Array.from({ length: ${
-    2 * LEFT_MEMBERS_MAX
-  } }, (_, i) => "m" + i);
+      2 * LEFT_MEMBERS_MAX
+    } }, (_, i) => "m" + i);
     const tags = names.map((name) => record("member-leave", name, new Map()));
     for (const name of names) record("member-reap", name, new Map());
     await new Promise((done) => setTimeout(done));

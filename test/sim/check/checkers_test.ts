@@ -41,9 +41,10 @@ function transition(
 ): string[] {
   const { checker, broken } = tables();
   const b = row("b", ...before);
-  checker.noteOwn({ index: 1, name: "b", isServing: true }, {
-    member: () => row("b", "alive", 9),
-  });
+  checker.noteOwn(
+    { index: 1, name: "b", isServing: true },
+    { member: () => row("b", "alive", 9) },
+  );
   checker.check(A, { members: () => [b] });
   [b.state, b.incarnation] = after;
   checker.check(A, { members: () => [b] });
@@ -72,9 +73,10 @@ Deno.test("TableChecker catches a step back", () => {
 
 Deno.test("TableChecker starts again for a forgotten member, and after a restart", () => {
   const { checker, broken } = tables();
-  checker.noteOwn({ index: 1, name: "b", isServing: true }, {
-    member: () => row("b", "alive", 9),
-  });
+  checker.noteOwn(
+    { index: 1, name: "b", isServing: true },
+    { member: () => row("b", "alive", 9) },
+  );
   checker.check(A, { members: () => [row("b", "dead", 5)] });
   checker.check(A, { members: () => [row("b", "alive", 1)] });
   const held = row("b", "dead", 5);

@@ -15,10 +15,12 @@ const MODEL = { nodes: 30, fanout: 3, intervalMs: 200, loss: 0, failed: 0 };
 
 Deno.test("modelShare() is the formula of Serf's website", () => {
   // Worked out by hand: 1 / (1 + 31 * e^-(1.5 * round)).
-  const shares = [[0, 0.03125], [200, 0.12631], [600, 0.74387], [
-    1_000,
-    0.98315,
-  ]];
+  const shares = [
+    [0, 0.03125],
+    [200, 0.12631],
+    [600, 0.74387],
+    [1_000, 0.98315],
+  ];
   for (const [afterMs, share] of shares as [number, number][]) {
     assert.ok(
       Math.abs(modelShare(MODEL, afterMs) - share) < 1e-4,

@@ -101,9 +101,10 @@ Deno.test("a node answers a push/pull with its state before the merge, and close
 });
 
 Deno.test("a join whose member the layer above refuses is counted by the side that refuses", () => {
-  const a = new Driver({}, {
-    refuseMember: ({ name }) => name === "m1" ? "unwelcome" : undefined,
-  });
+  const a = new Driver(
+    {},
+    { refuseMember: ({ name }) => name === "m1" ? "unwelcome" : undefined },
+  );
   assert.deepEqual(a.connect().send(joinReply(member(1))).kinds, ["pushPull"]);
   assert.equal(a.engine.metrics.streamsRefused.value, 1);
   const outcomes = a.join(1);

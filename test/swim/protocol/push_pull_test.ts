@@ -43,10 +43,11 @@ Deno.test("a node asks a member that it does not know for its state", () => {
   const names = ["a", "b", "c", "d", "e", "f", "g"];
   // Others ping it, or remember its death, or have to look whether it is back.
   for (
-    const [state, downMs] of [["alive", 0], ["dead", 100], [
-      "dead",
-      5_000,
-    ]] as const
+    const [state, downMs] of [
+      ["alive", 0],
+      ["dead", 100],
+      ["dead", 5_000],
+    ] as const
   ) {
     const arena = new Arena();
     const [a, b] = arena.cluster(names) as [Node, Node];

@@ -50,7 +50,7 @@ class Bench {
     let eviction: Eviction | undefined;
     while (
       (eviction = this.#streams.nextEviction(newcomer, this.nowMs)) !==
-        undefined
+      undefined
     ) {
       gone.push(eviction.stream);
       this.end(eviction.stream);

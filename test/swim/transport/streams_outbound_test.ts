@@ -60,10 +60,10 @@ Deno.test("the dial and the answer of a push/pull each have the whole stream tim
 
 Deno.test("a stream that the peer closes is recorded by the peer's name, or else its address", () => {
   const address = addressOf(1);
-  const cases = [[{ address }, address], [
-    { address, name: "m1" },
-    "m1",
-  ]] as const;
+  const cases = [
+    [{ address }, address],
+    [{ address, name: "m1" }, "m1"],
+  ] as const;
   for (const [target, who] of cases) {
     const a = new Driver();
     const outcomes = a.join(target);

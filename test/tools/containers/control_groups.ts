@@ -32,11 +32,12 @@ export function ownGroups(): string[] {
   const memberships = Deno.readTextFileSync("/proc/self/cgroup")
     .matchAll(/^\d+:([^:,]*)[^:]*:(.*)$/gm).toArray();
   return memberships.flatMap(([, controller = "", path = ""]) => {
-    const [, root = "", target] = mounts.find(([, , , type, options = ""]) =>
-      controller === ""
-        ? type === "cgroup2"
-        : options.split(",").includes(controller)
-    ) ?? [];
+    const [, root = "", target] =
+      mounts.find(([, , , type, options = ""]) =>
+        controller === ""
+          ? type === "cgroup2"
+          : options.split(",").includes(controller)
+      ) ?? [];
     return target === undefined ? [] : `${target}/${path.slice(root.length)}`;
   });
 }

@@ -93,10 +93,10 @@ Deno.test("VirtualDisk has locks, keeps a replaced file open, and can be full", 
   assert.equal(second.tryLock(true), true);
   disk.writeText("/d/next", "newer");
   disk.rename("/d/next", "/d/file");
-  assert.deepEqual([second.stat().size, disk.readText("/d/file")], [
-    3,
-    "newer",
-  ]);
+  assert.deepEqual(
+    [second.stat().size, disk.readText("/d/file")],
+    [3, "newer"],
+  );
   disk.fullDirectory = "/d";
   assert.throws(() => disk.writeText("/d/more", "x"), { code: "ENOSPC" });
   disk.writeText("/elsewhere", "x");

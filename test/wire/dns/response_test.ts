@@ -28,9 +28,12 @@ function answerAbout(name: string, type: number) {
 Deno.test("encodeQuestion() asks what others understand", () => {
   const question = { name: "version.bind", type: 16, class: 3 };
   const { id, questions, flag_rd } = read(encodeQuestion(300, question));
-  assert.deepEqual([id, flag_rd, questions], [300, true, [
-    { name: "version.bind", type: "TXT", class: "CH" },
-  ]]);
+  assert.deepEqual(
+    [id, flag_rd, questions],
+    [300, true, [
+      { name: "version.bind", type: "TXT", class: "CH" },
+    ]],
+  );
 });
 
 Deno.test("decodeResponse() has addresses, texts, errors and truncation", () => {

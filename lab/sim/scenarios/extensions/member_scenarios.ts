@@ -60,9 +60,8 @@ function falseFailures(
         event.type !== "member-failed" || node === excused ||
         !scenario.ours.includes(node)
       ) return;
-      count += event.members.filter(({ name }) =>
-        name !== excused?.name
-      ).length;
+      count +=
+        event.members.filter(({ name }) => name !== excused?.name).length;
     },
   });
   play();

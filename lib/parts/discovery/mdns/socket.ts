@@ -63,9 +63,10 @@ export class MdnsBudget {
    * The limit for one host. Each agent asks once a minute over IPv4 and IPv6, and many agents may
    * start together on one machine.
    */
-  readonly #hosts = new SourceBudgets({ perSecond: 4, burst: 64 }, {
-    sourcesMax: 256,
-  });
+  readonly #hosts = new SourceBudgets(
+    { perSecond: 4, burst: 64 },
+    { sourcesMax: 256 },
+  );
   /** The limit for all hosts together. It lets about a thousand agents start at once. */
   readonly #all = new Budget({ perSecond: 128, burst: 1_024 });
 

@@ -95,9 +95,9 @@ export function addHealth(app: App): void {
       status: self?.status ?? "none",
       isDraining: self !== undefined && isDraining(self.tags),
       held: published.held,
-      othersAlive: members.filter((each) =>
-        each.status === "alive" && each !== self
-      ).length,
+      othersAlive:
+        members.filter((each) => each.status === "alive" && each !== self)
+          .length,
       suspects: app.agent.suspectCount,
     });
     const names = query.plugins?.split(",") ?? [];

@@ -101,18 +101,16 @@ export class Actions extends Component {
     // The buttons have no keys, so that the focus stays when one action replaces another.
     return html`
       <div class="actions">
-        ${offers.map((offer) =>
-          html`
-            <button
-              type="button" aria-haspopup="dialog" disabled=${missing.length >
-                0}
-              aria-describedby=${missing.length > 0
-                ? "missing-rights"
-                : undefined}
-              onClick=${() => this.#choose(offer)}
-            >${WORDS[offer.action].label}…</button>
-          `
-        )}
+        ${offers.map((offer) => html`
+          <button
+            type="button" aria-haspopup="dialog" disabled=${missing.length >
+              0}
+            aria-describedby=${missing.length > 0
+              ? "missing-rights"
+              : undefined}
+            onClick=${() => this.#choose(offer)}
+          >${WORDS[offer.action].label}…</button>
+        `)}
         ${note !== "" && html`<p role="status">${note}</p>`}
         ${missing.length > 0 && html`
           <p id="missing-rights">${missingScopesText(missing)}</p>

@@ -25,23 +25,19 @@ export const Agent = pure((/** @type {AgentProps} */ props) => {
         <p class="note"><bdi>${self}</bdi></p>
       </header>
       <ul class="checks">
-        ${checks.map(({ name, ok, text, mark }) =>
-          html`
-            <li key=${name} class=${ok ? "ok" : "missing"}>
-              <${Mark} kind=${ok ? "ok" : mark} />${text}
-            </li>
-          `
-        )}
+        ${checks.map(({ name, ok, text, mark }) => html`
+          <li key=${name} class=${ok ? "ok" : "missing"}>
+            <${Mark} kind=${ok ? "ok" : mark} />${text}
+          </li>
+        `)}
       </ul>
       <dl>
-        ${facts.map(([name, value]) =>
-          html`
-            <div key=${name}>
-              <dt>${name}</dt>
-              <dd>${value}</dd>
-            </div>
-          `
-        )}
+        ${facts.map(([name, value]) => html`
+          <div key=${name}>
+            <dt>${name}</dt>
+            <dd>${value}</dd>
+          </div>
+        `)}
       </dl>
     </section>
   `;

@@ -240,18 +240,16 @@ class App extends Component {
         ${failure !== undefined &&
           html`<${Disconnected} ...${{ ...failure, heardMs }} />`}
         <nav aria-label="Panels">
-          ${TABS.map(([name, title]) =>
-            html`
-              <button
-                key=${name} type="button"
-                aria-current=${name === tab ? "page" : "false"}
-                onClick=${() => {
-                  scrollTo(0, 0);
-                  change({ tab: name });
-                }}
-              >${title}</button>
-            `
-          )}
+          ${TABS.map(([name, title]) => html`
+            <button
+              key=${name} type="button"
+              aria-current=${name === tab ? "page" : "false"}
+              onClick=${() => {
+                scrollTo(0, 0);
+                change({ tab: name });
+              }}
+            >${title}</button>
+          `)}
         </nav>
         <main>
           <${Problems} problems=${problemsOf(state)} change=${change} />

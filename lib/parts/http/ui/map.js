@@ -87,15 +87,13 @@ function Drawing({ coordinates, members, middle, change }) {
       aria-label="Members by distance"
       viewBox=${`${-WIDTH / 2} ${-HEIGHT / 2} ${WIDTH} ${HEIGHT}`}
     >
-      ${circles.map((ms, i) =>
-        html`
-          <g key=${ms} class="ring">
-            <circle r=${radiusOf(ms) * RADIUS} />
-            <text x=${circleLabels[i]?.x} y=${circleLabels[i]
-              ?.y}>${ms} ms</text>
-          </g>
-        `
-      )}
+      ${circles.map((ms, i) => html`
+        <g key=${ms} class="ring">
+          <circle r=${radiusOf(ms) * RADIUS} />
+          <text x=${circleLabels[i]?.x} y=${circleLabels[i]
+            ?.y}>${ms} ms</text>
+        </g>
+      `)}
       ${positions.map((position, index) => {
         const { name } = position;
         const kind = members.get(name)?.kind ?? "alive";

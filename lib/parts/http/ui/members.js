@@ -26,10 +26,10 @@ const CONDITIONS_MS = 2_000;
  * @param {Member} b
  */
 function inListOrder(a, b) {
-  return byStateAndName({ state: a.kind, name: a.name }, {
-    state: b.kind,
-    name: b.name,
-  });
+  return byStateAndName(
+    { state: a.kind, name: a.name },
+    { state: b.kind, name: b.name },
+  );
 }
 
 /** @param {Member} member */

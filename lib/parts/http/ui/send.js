@@ -136,16 +136,14 @@ export class SendDialog extends Component {
           </header>
           <fieldset class="toggles">
             <legend class="hidden">What to send</legend>
-            ${["event", "query"].map((each) =>
-              html`
-                <label key=${each}>
-                  <input
-                    type="radio" name="kind" value=${each}
-                    checked=${kind === each}
-                  />${each === "event" ? "Event" : "Query"}
-                </label>
-              `
-            )}
+            ${["event", "query"].map((each) => html`
+              <label key=${each}>
+                <input
+                  type="radio" name="kind" value=${each}
+                  checked=${kind === each}
+                />${each === "event" ? "Event" : "Query"}
+              </label>
+            `)}
           </fieldset>
           <label>Name
             <input

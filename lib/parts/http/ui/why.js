@@ -40,15 +40,14 @@ export function Why({ member, nowMs }) {
   const path = `v1/why/${encodeURIComponent(name)}`;
   const isFailing = Object.keys(tags).some((key) => /^check(\.|$)/.test(key));
   /** @param {Latest} checks the diagnosis follows their states */
-  const drawAll = (checks) =>
-    html`
-      <${Polled}
-        path=${`${path}?all=true`} everyMs=${QUIET_MS}
-        version=${version + statesText(checks.answer)}
-        draw=${(/** @type {Latest} */ why) =>
-          diagnosis(why, status === "alive" && checkList(checks, nowMs), nowMs)}
-      />
-    `;
+  const drawAll = (checks) => html`
+    <${Polled}
+      path=${`${path}?all=true`} everyMs=${QUIET_MS}
+      version=${version + statesText(checks.answer)}
+      draw=${(/** @type {Latest} */ why) =>
+        diagnosis(why, status === "alive" && checkList(checks, nowMs), nowMs)}
+    />
+  `;
   return html`
     <tr class="why">
       <td colspan="5">
@@ -89,12 +88,10 @@ function diagnosis({ answer: report, error, atMs, isCurrent }, checks, nowMs) {
     ${checks}
     ${timeline.length > 0 && html`<h3>History</h3>`}
     <ol>
-      ${timeline.slice(-LINES_MAX).map((/** @type {any} */ line) =>
-        html`<li>
+      ${timeline.slice(-LINES_MAX).map((/** @type {any} */ line) => html`<li>
           <time>${ageText(line.ago_ms + nowMs - atMs)} ago</time> ${line.text}
           ${line.count > 1 && ` (${line.count} times)`}
-        </li>`
-      )}
+        </li>`)}
     </ol>
     ${witnesses.length > 0 &&
       html`<p class="note">Seen by ${listText(witnesses)}</p>`}

@@ -48,11 +48,14 @@ Deno.test("the port tells how plug-ins are doing, and releases their lists", asy
   });
 
   for (
-    const [names, failed] of [["web,some,late", []], ["web,dns,none,x", [
-      "dns",
-      "none",
-      "x",
-    ]]] as const
+    const [names, failed] of [
+      ["web,some,late", []],
+      ["web,dns,none,x", [
+        "dns",
+        "none",
+        "x",
+      ]],
+    ] as const
   ) {
     const answer = await fetch(`${port.url}/readyz?plugins=${names}`);
     const { checks } = await answer.json();

@@ -86,10 +86,13 @@ Deno.test("obstacles() finds members without a key, or with another one", () => 
     other: at("plain", { key: "k2" }),
     theirs: at("plain", { key: "", remedy: "restart it" }),
   };
-  assert.deepEqual([...obstacles(survey(members))], [
-    ["none", "its configuration has no keyring"],
-    ["other", "has key k2, and others have k1"],
-  ]);
+  assert.deepEqual(
+    [...obstacles(survey(members))],
+    [
+      ["none", "its configuration has no keyring"],
+      ["other", "has key k2, and others have k1"],
+    ],
+  );
 });
 
 /** Runs `encryptAll` for a member "a" that always gives this answer, and counts the queries. */

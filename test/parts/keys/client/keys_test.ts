@@ -113,10 +113,13 @@ Deno.test("survey() asks again for lost answers, and says why keys or files are 
   const survey = await rotator.survey();
   assert.deepEqual([...survey.keyrings.keys()], ["good", "stale", "theirs"]);
   assert.match([...survey.unknown].join(), /^odd,.*base64,plain,.*empty$/);
-  assert.deepEqual([...survey.files], [
-    ["stale", { keyring: [idOf(B)], why: "full" }],
-    ["theirs", { keyring: [], why: "" }],
-  ]);
+  assert.deepEqual(
+    [...survey.files],
+    [
+      ["stale", { keyring: [idOf(B)], why: "full" }],
+      ["theirs", { keyring: [], why: "" }],
+    ],
+  );
   assert.deepEqual([survey.record, survey.failed], [TO_B, ["gone"]]);
   lost.habits = 4;
   assert.deepEqual(await rotator.survey(), survey);
@@ -252,11 +255,10 @@ Deno.test("planChange() begins, resumes and undoes a rotation", async () => {
   await assert.rejects(plan(random, TO_B), /under way/);
   // The most used key comes first, because `-abort` returns to it.
   const next = await plan({ ...random, key: C }, done, [A, C]);
-  assert.deepEqual({ ...next, startedMs: 0 }, {
-    ...changed,
-    to: c,
-    from: [a, b],
-  });
+  assert.deepEqual(
+    { ...next, startedMs: 0 },
+    { ...changed, to: c, from: [a, b] },
+  );
   assert.deepEqual((await plan(random, TO_B, [B, A])).from, [b, a]);
   const many = Array.from({ length: 16 }, (_, i) => keyOf(i + 1));
   assert.equal((await plan(random, undefined, many)).revision, 1);

@@ -78,10 +78,10 @@ for (const use of ["config-sync", "template"]) {
           await install(use, folder, { isPrivate, check, ...mode && { mode } }),
           { error: "", warnings: "" },
         );
-        assert.deepEqual([modeIn(folder), modeIn(folder, "candidate")], [
-          expected,
-          expected,
-        ]);
+        assert.deepEqual(
+          [modeIn(folder), modeIn(folder, "candidate")],
+          [expected, expected],
+        );
       }
     },
   );

@@ -150,7 +150,7 @@ testWithHaproxy(
     plugin.set([web("b", { backup: "yes" })]);
     await until("the request for a reload", () =>
       plugin.status.error?.text ===
-        "In HAProxy, slot2 has other arguments: reload HAProxy once");
+      "In HAProxy, slot2 has other arguments: reload HAProxy once");
     await until(
       "the backup in the file",
       () => / backup .*# b$/m.test(Deno.readTextFileSync(haproxy.file)),

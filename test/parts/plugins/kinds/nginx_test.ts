@@ -27,10 +27,11 @@ function entryFor({ file, command }: NginxBench, more = {}) {
 
 test("servers come, drain, fail and go, the last one too", async (nginx) => {
   const web = (name: string, tags = {}, more = {}) =>
-    viewMember(name, { port: nginx.serve(name), ...tags }, {
-      ip: "127.0.0.1",
-      ...more,
-    });
+    viewMember(
+      name,
+      { port: nginx.serve(name), ...tags },
+      { ip: "127.0.0.1", ...more },
+    );
   const a = web("a");
   const b = web("b");
   await using plugin = await PluginBench.start(
@@ -84,9 +85,7 @@ test("an error in somebody else's config does not take its file away", async (ng
   // The upstream includes it, so nginx would not even start without it.
   await Deno.remove(nginx.file);
   await nginx.break();
-  const web = viewMember("a", { port: nginx.serve("a") }, {
-    ip: "127.0.0.1",
-  });
+  const web = viewMember("a", { port: nginx.serve("a") }, { ip: "127.0.0.1" });
   await using plugin = await PluginBench.start(entryFor(nginx), [web]);
   assert.match(await plugin.failure(), /unknown directive "mistake"/);
   assert.match(await Deno.readTextFile(nginx.file), /# a\n/);
@@ -125,9 +124,7 @@ test("its death is noticed although no member changes", async (nginx) => {
 });
 
 test("an agent that starts again does not reload it", async (nginx) => {
-  const web = viewMember("a", { port: nginx.serve("a") }, {
-    ip: "127.0.0.1",
-  });
+  const web = viewMember("a", { port: nginx.serve("a") }, { ip: "127.0.0.1" });
   for (const count of [1, 1]) {
     await using plugin = await PluginBench.start(
       entryFor(nginx, { reload: nginx.countedReload }),

@@ -28,10 +28,11 @@ function entryFor({ file, pidFile, statsPort }: Caches, more = {}) {
 }
 
 function cacheAt(port: number, name: string, slot = name, more = {}) {
-  return viewMember(name, { port: `${port}`, slot }, {
-    ip: "127.0.0.1",
-    ...more,
-  });
+  return viewMember(
+    name,
+    { port: `${port}`, slot },
+    { ip: "127.0.0.1", ...more },
+  );
 }
 
 for (const kind of ["memcached", "redis"] satisfies CacheKind[]) {
@@ -150,10 +151,10 @@ Deno.test("twemproxy: two pools of one file share its process", {
   await Deno.writeTextFile(caches.file, text + other);
   const { port } = await caches.start();
   const entry = entryFor(caches);
-  await using plugins = await PluginBench.start([
-    entry,
-    { ...entry, name: "other", pool: "other" },
-  ], [cacheAt(port, "a")]);
+  await using plugins = await PluginBench.start(
+    [entry, { ...entry, name: "other", pool: "other" }],
+    [cacheAt(port, "a")],
+  );
   await plugins.inStep();
   for (const name of ["b", "c", "d"]) {
     plugins.set([cacheAt(port, name)]);
@@ -274,10 +275,10 @@ until [ -s ${caches.pidFile} ]; do sleep 0.1; done
       "twemproxy",
       () => caches.store(["key"]).then(() => true, () => false),
     );
-    assert.deepEqual([await restarts(), await caches.keysAt(other.port)], [
-      4,
-      1,
-    ]);
+    assert.deepEqual(
+      [await restarts(), await caches.keysAt(other.port)],
+      [4, 1],
+    );
     // systemd reports success, although the new process exits at once.
     stage.write("fails", "");
     plugin.set([cacheAt(other.port, "c")]);
@@ -405,9 +406,11 @@ Deno.test(
       () => caches.store(KEYS).then(() => true, () => false),
     );
     const memberAt = (port: number, tags = {}) =>
-      viewMember(`cache${port}`, { port: `${port}`, ...tags }, {
-        ip: "127.0.0.1",
-      });
+      viewMember(
+        `cache${port}`,
+        { port: `${port}`, ...tags },
+        { ip: "127.0.0.1" },
+      );
     await using plugin = await PluginBench.start(
       entryFor(caches),
       ports.map((port) => memberAt(port)),

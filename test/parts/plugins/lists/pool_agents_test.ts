@@ -213,9 +213,11 @@ Deno.test("the printed pool ejects a frozen server", {
   await using plugin = await PluginBench.start(
     entryFor(caches),
     ports.map((port, i) =>
-      viewMember(`c${i}`, { role: "cache", port: `${port}` }, {
-        ip: "127.0.0.1",
-      })
+      viewMember(
+        `c${i}`,
+        { role: "cache", port: `${port}` },
+        { ip: "127.0.0.1" },
+      )
     ),
   );
   await plugin.inStep();

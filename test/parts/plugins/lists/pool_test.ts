@@ -9,10 +9,11 @@ import { PluginBench, rawEntry } from "../../../tools/plugins/harness.ts";
 
 Deno.test("poolLines() gives a slot to the member that is most alive", () => {
   const cache = (name: string, slot: string, status = "alive", tags = {}) =>
-    viewMember(name, { port: "11211", slot, ...tags }, {
-      ip: `10.0.0.${name}`,
-      status: status as "alive",
-    });
+    viewMember(
+      name,
+      { port: "11211", slot, ...tags },
+      { ip: `10.0.0.${name}`, status: status as "alive" },
+    );
   assert.deepEqual(
     poolLines(
       poolOf([
@@ -51,11 +52,10 @@ Deno.test("a pool without a healthy server is an alarm, and says nothing about t
     nutcracker: ["false"],
   }, [cache("alive")]);
   const finding = () => worstFinding({ ...plugin.status, error: null })?.text;
-  assert.deepEqual([plugin.status.pool, plugin.status.traffic, finding()], [
-    { servers: 1, healthy: 1, roles: [""] },
-    undefined,
-    undefined,
-  ]);
+  assert.deepEqual(
+    [plugin.status.pool, plugin.status.traffic, finding()],
+    [{ servers: 1, healthy: 1, roles: [""] }, undefined, undefined],
+  );
   // A rollout does not wait for a drain that the pool will never follow.
   assert.equal(
     await plugin.lag(["c1"], false),

@@ -7,11 +7,19 @@ Deno.test("the wait for answers grows only while a member does not even send an 
   const timeouts: number[] = [];
   const ack = { kind: "ack", from: "a" };
   const payload = new TextEncoder().encode('{"id":"","state":"ok"}');
-  const replies = [[], [], [], [ack], [], [{
-    kind: "response",
-    from: "a",
-    payload,
-  }], []];
+  const replies = [
+    [],
+    [],
+    [],
+    [ack],
+    [],
+    [{
+      kind: "response",
+      from: "a",
+      payload,
+    }],
+    [],
+  ];
   const query = (_: string, { timeoutMs }: QuerySendOptions) =>
     Promise.resolve(replies[timeouts.push(timeoutMs / 1_000) - 1]);
   const cluster = new ClientCluster({ query } as unknown as RpcClient, "");

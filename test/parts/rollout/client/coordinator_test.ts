@@ -156,10 +156,10 @@ testVirtual(
     const fleet = await start(cluster, servers(4));
     fleet.hung.add("n0");
     for (
-      const [flags, error] of [[[], ONE_FAILED], [
-        ["-canary=n0", "-unverified"],
-        CANARY_FAILED,
-      ]] as const
+      const [flags, error] of [
+        [[], ONE_FAILED],
+        [["-canary=n0", "-unverified"], CANARY_FAILED],
+      ] as const
     ) {
       for (
         const args of [[...BEGIN, "-timeout=10s", ...flags], RESUME, RESUME]
@@ -238,11 +238,10 @@ testVirtual(
 
 Deno.test("the last wave settles for ten seconds at most, and only if it has checks", async () => {
   for (
-    const [settings, minMs, maxMs] of [[{}, 0, 8_000], [
-      CHECKED,
-      10_000,
-      19_000,
-    ]] as const
+    const [settings, minMs, maxMs] of [
+      [{}, 0, 8_000],
+      [CHECKED, 10_000, 19_000],
+    ] as const
   ) {
     await runVirtual(async (cluster) => {
       const fleet = await start(cluster, servers(2, settings));
@@ -273,11 +272,10 @@ testVirtual(
 
 Deno.test("a server with checks that crashes after the last wave has failed", async () => {
   for (
-    const [size, settings, error] of [[2, CHECKED, ONE_FAILED], [
-      1,
-      {},
-      "",
-    ]] as const
+    const [size, settings, error] of [
+      [2, CHECKED, ONE_FAILED],
+      [1, {}, ""],
+    ] as const
   ) {
     await runVirtual(async (cluster) => {
       const fleet = await start(cluster, servers(size, settings));
@@ -360,10 +358,10 @@ testVirtual(
     const { error, away } = await work;
     assert.equal(error, "");
     assert.deepEqual(fleet.runs, [1, 0, 0, 1]);
-    assert.deepEqual(away, [{ name: "n1", status: "left" }, {
-      name: "n2",
-      status: "alive",
-    }]);
+    assert.deepEqual(away, [
+      { name: "n1", status: "left" },
+      { name: "n2", status: "alive" },
+    ]);
   },
 );
 

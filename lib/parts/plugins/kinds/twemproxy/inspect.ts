@@ -25,9 +25,10 @@ export async function systemdFindings(
       isGood: false,
       text:
         "nutcracker.service is enabled, but the agent runs twemproxy itself",
-      advice: (hasOwnServers
-        ? "When 'serf plugin status' says to stop it, run"
-        : "Run") + " 'systemctl disable --now nutcracker'",
+      advice:
+        (hasOwnServers
+          ? "When 'serf plugin status' says to stop it, run"
+          : "Run") + " 'systemctl disable --now nutcracker'",
     });
   }
   if (

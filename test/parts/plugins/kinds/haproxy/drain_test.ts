@@ -345,10 +345,10 @@ backend api$&`,
     );
     await haproxy.reload();
     const entry = entryFor(haproxy, { server_args: "" });
-    await using plugin = await PluginBench.start([
-      entry,
-      { ...entry, name: "api", backend: "api", port: "8" },
-    ], [viewMember("a", { port: "9", ...DRAINED }, { ip: "127.0.0.2" })]);
+    await using plugin = await PluginBench.start(
+      [entry, { ...entry, name: "api", backend: "api", port: "8" }],
+      [viewMember("a", { port: "9", ...DRAINED }, { ip: "127.0.0.2" })],
+    );
     const { obstacle, lists, unmanaged } = await plugin.verdict("a");
     assert.equal(obstacle, undefined);
     assert.deepEqual(lists, [
@@ -387,7 +387,7 @@ for (const args of ["", "fall 1 rise 1"]) {
           .map(({ passes, text }) => `${passes} ${text}`);
       await until("the results", () =>
         texts().join("; ") ===
-          "true HAProxy has a UP; true HAProxy has b UP; false HAProxy has c DOWN: connection refused");
+        "true HAProxy has a UP; true HAProxy has b UP; false HAProxy has c DOWN: connection refused");
     },
   );
 }

@@ -152,10 +152,10 @@ testWithHaproxy(
       await haproxy.reload();
       await has("a:MAINT b:MAINT c:UP");
       assert.equal(await Deno.readTextFile(haproxy.file), before);
-      assert.deepEqual([plugin.status.in_step, plugin.status.error], [
-        false,
-        null,
-      ]);
+      assert.deepEqual(
+        [plugin.status.in_step, plugin.status.error],
+        [false, null],
+      );
     } finally {
       await Deno.remove(gate);
     }
@@ -170,10 +170,13 @@ testWithHaproxy(
   async (haproxy) => {
     const web = memberAt(haproxy.serve("ok"));
     const socket = `${haproxy.folder}/other.sock`;
-    await using plugins = await PluginBench.start([
-      entryFor(haproxy),
-      { ...entryFor(haproxy, { backend: "api", socket }), name: "api" },
-    ], [web("a")]);
+    await using plugins = await PluginBench.start(
+      [entryFor(haproxy), {
+        ...entryFor(haproxy, { backend: "api", socket }),
+        name: "api",
+      }],
+      [web("a")],
+    );
     await until(
       "the reason",
       () =>
@@ -204,12 +207,10 @@ testWithHaproxy(
     await haproxy.reload();
     const kind = await loadKind("haproxy");
     const { file, socket } = haproxy;
-    const findings = await kind.inspect?.({
-      ...PROGRAM,
-      file,
-      socket,
-      backend: "web",
-    }, { given: new Set(), members: () => Promise.resolve([a()]) });
+    const findings = await kind.inspect?.(
+      { ...PROGRAM, file, socket, backend: "web" },
+      { given: new Set(), members: () => Promise.resolve([a()]) },
+    );
     assert.deepEqual(findings?.map(({ isGood }) => isGood), [
       true,
       false,

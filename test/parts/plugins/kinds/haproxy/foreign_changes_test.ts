@@ -69,9 +69,10 @@ Deno.test("ForeignChanges ignores a difference that has another cause", () => {
     "a new weight": [{}, { ...CHANGED, wanted: [{ ...SERVER, weight: 2 }] }],
     "a new port": [{}, { ...CHANGED, wanted: [{ ...SERVER, port: 81 }] }],
     "an agent check": [{ running: runningWith(22) }, CHANGED],
-    "fixed arguments": [{}, {
-      found: [{ server: "a", text: "has other arguments", commands: [] }],
-    }],
+    "fixed arguments": [
+      {},
+      { found: [{ server: "a", text: "has other arguments", commands: [] }] },
+    ],
   };
   for (const [cause, steps] of Object.entries(causes)) {
     assert.deepEqual(warningTimes(...steps), [], cause);

@@ -126,15 +126,18 @@ Deno.test("a running plug-in says what a new one says, after any change of membe
   using folder = tempFolder({});
   const [file, base] = [folder.at("web.cfg"), folder.at("base.cfg")];
   const open = (): LivePlugin =>
-    KIND.open({
-      backend: "web",
-      file,
-      socket: folder.at("none.sock"),
-      port: "",
-      server_args: "check",
-      slots: 0,
-      haproxy: ["haproxy", "-f", base, "-f", file],
-    }, { log() {}, wake() {} }) as LivePlugin;
+    KIND.open(
+      {
+        backend: "web",
+        file,
+        socket: folder.at("none.sock"),
+        port: "",
+        server_args: "check",
+        slots: 0,
+        haproxy: ["haproxy", "-f", base, "-f", file],
+      },
+      { log() {}, wake() {} },
+    ) as LivePlugin;
   const change = fc.oneof(
     fc.record({ members: MEMBERS }),
     fc.record({ text: FILE }),

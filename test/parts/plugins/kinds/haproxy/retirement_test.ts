@@ -31,37 +31,36 @@ const CASES: readonly (readonly [string, Step[], Partial<RetirementInput>?])[] =
       [30_009, "maint", 0],
       [30_010, "maint", 0, DELETE],
     ]],
-    ["ends a drain after 30 s", [[0, "drain", 1], [29_999, "drain", 1], [
-      30_000,
-      "drain",
-      1,
-      MAINT,
-    ]]],
+    ["ends a drain after 30 s", [
+      [0, "drain", 1],
+      [29_999, "drain", 1],
+      [30_000, "drain", 1, MAINT],
+    ]],
     ["counts from the last connection", [
       [0, "maint", 0],
       [30_000, "maint", 1],
       [59_999, "maint", 0],
       [60_000, "maint", 0, DELETE],
     ]],
-    ["starts again after the server was ready", [[0, "maint", 0], [
-      1,
-      "ready",
-      0,
-    ], [30_000, "maint", 0]]],
+    ["starts again after the server was ready", [
+      [0, "maint", 0],
+      [1, "ready", 0],
+      [30_000, "maint", 0],
+    ]],
     ["keeps a wanted server", [[0, "drain", 0]], {
       wanted: [wantedServer("a")],
     }],
-    ["disables a surplus slot, but never deletes it", [[0, "drain", 0, MAINT], [
-      1,
-      "maint",
-      0,
-    ], [60_000, "maint", 0]], { hasSlots: true }],
+    ["disables a surplus slot, but never deletes it", [
+      [0, "drain", 0, MAINT],
+      [1, "maint", 0],
+      [60_000, "maint", 0],
+    ], { hasSlots: true }],
     ["keeps a foreign server", [[0, "drain", 0]], { isForeign: () => true }],
-    ["cuts no connection to a replaced server", [[0, "drain", 1], [
-      60_000,
-      "drain",
-      1,
-    ], [60_001, "drain", 0, MAINT]], {
+    ["cuts no connection to a replaced server", [
+      [0, "drain", 1],
+      [60_000, "drain", 1],
+      [60_001, "drain", 0, MAINT],
+    ], {
       wanted: [wantedServer("a:1", "on-marked-down shutdown-sessions")],
     }],
   ];

@@ -25,10 +25,10 @@ import { type Name, NAMES, Services, SICK } from "./services.ts";
 import { FEW_ROWS, IDS, type Row, type Table, TABLES } from "./table.ts";
 
 /** The order in which the members join. */
-const JOINS: readonly (readonly Name[])[] = [["web3", "web4", "web5"], [
-  "web1",
-  "web2",
-]];
+const JOINS: readonly (readonly Name[])[] = [
+  ["web3", "web4", "web5"],
+  ["web1", "web2"],
+];
 /** How many requests a row gets. */
 const REQUESTS = 40;
 /** The same if chance decides. A server with a share of 15 % misses all of them once in 10^8 runs. */
@@ -216,10 +216,10 @@ class HaproxySite {
     return `frontend ${hasSameName ? name : `to_${name}`}
       bind ${this.#pathOf(name)}
       ${
-      lines.includes("mode tcp")
-        ? "mode tcp"
-        : "http-request set-src req.hdr(x-client)"
-    }
+        lines.includes("mode tcp")
+          ? "mode tcp"
+          : "http-request set-src req.hdr(x-client)"
+      }
       default_backend ${name}\n`;
   }
 

@@ -6,14 +6,17 @@ import type { OwnFilePlugin } from "../../../../../lib/parts/plugins/plugin.ts";
 import { viewMember } from "../../../../tools/fake_agent.ts";
 
 function openPlugin(): OwnFilePlugin {
-  return KIND.open({
-    file: "/nowhere/serf.servers",
-    port: "",
-    server_args: "",
-    nginx: ["nginx"],
-    reload: undefined,
-    reload_every: 0,
-  }, { log() {}, wake() {} }) as OwnFilePlugin;
+  return KIND.open(
+    {
+      file: "/nowhere/serf.servers",
+      port: "",
+      server_args: "",
+      nginx: ["nginx"],
+      reload: undefined,
+      reload_every: 0,
+    },
+    { log() {}, wake() {} },
+  ) as OwnFilePlugin;
 }
 
 Deno.test("the nginx plug-in marks drained, critical and failed members as down", () => {
