@@ -24,9 +24,11 @@ import {
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import process from "node:process";
+import pinned from "./deno/package.json" with { type: "json" };
 
 /** Without `--no-global`, npx would install Deno where it does not find it. */
-const BUILD = "npx -y --no-global deno@2.9.6 run --quiet -A build/npm.ts";
+const BUILD =
+  `npx -y --no-global deno@${pinned.dependencies.deno} run --quiet -A build/npm.ts`;
 
 const { env, platform } = process;
 const clone = process.cwd();

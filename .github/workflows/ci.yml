@@ -47,9 +47,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
-        with:
-          deno-version: 2.9.6
+      - uses: ./.github/actions/deno
       - run: deno task test
 
   smoke:
@@ -72,9 +70,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
-        with:
-          deno-version: 2.9.6
+      - uses: ./.github/actions/deno
       - run: deno task compile -compiled -output="$EXECUTABLE"
       - run: deno task smoke "$EXECUTABLE"
       - if: github.ref_type == 'tag'

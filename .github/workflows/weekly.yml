@@ -51,9 +51,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
-        with:
-          deno-version: 2.9.6
+      - uses: ./.github/actions/deno
       - run: ${{ matrix.run }}
 
   age:
@@ -63,9 +61,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
-        with:
-          deno-version: 2.9.6
+      - uses: ./.github/actions/deno
       - run: sudo sh test/install_packages.sh iproute2 nftables nginx-light nagios4-core nutcracker
       # Its namespaces have no route to a registry, so the libraries are fetched first.
       - run: sudo env "PATH=$PATH" deno install --entrypoint main.ts
@@ -80,9 +76,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
-        with:
-          deno-version: 2.9.6
+      - uses: ./.github/actions/deno
       # A newer version does not fail the job.
       - name: List outdated libraries in the summary
         run: deno outdated | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"

@@ -49,7 +49,6 @@ function described(value: unknown): string {
 }
 
 function typed(what: string, type: string): ArgumentValidator {
-  // deno-lint-ignore valid-typeof
   return kind(what, (value) => typeof value === type);
 }
 

@@ -4,7 +4,7 @@
  */
 
 /** The version that the tests use. */
-const TESTED_DENO = "2.9.6";
+const TESTED_DENO = "2.9.11";
 
 /** Below these versions, we warn. `docs/reference/install.md` has what later ones still lack. */
 export const OLDEST_DENO = {

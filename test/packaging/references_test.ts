@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { dirname, normalize } from "node:path/posix";
+import pinned from "../../build/deno/package.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
 import { LAST_RELEASE } from "../released/releases.ts";
 import { VERSION } from "../../lib/kit/version.ts";
@@ -163,6 +164,14 @@ Deno.test("CHANGELOG.md begins with this version, and names the last release", (
   const page = read("CHANGELOG.md");
   assert.equal(/^## (\S+)$/m.exec(page)?.[1], VERSION);
   assert.ok(page.includes(`\`${LAST_RELEASE}`));
+});
+
+Deno.test("the pages name the Deno that build/deno pins", () => {
+  const named = found(/\bdeno@(\d[\d.]*\d)/g, PAGES);
+  assert.ok(named.length > 0);
+  for (const [page, version] of named) {
+    assert.equal(version, pinned.dependencies.deno, page);
+  }
 });
 
 Deno.test("the manual names the files of a release with this version", () => {

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { parse as parseYaml } from "yaml";
+import pinned from "../../build/deno/package.json" with { type: "json" };
 import { TARGETS } from "../../build/native.ts";
 import { filesBelow, read } from "./tools.ts";
 
@@ -30,12 +31,13 @@ interface Workflow {
 Deno.test("the workflows are YAML, with few permissions and fixed versions", () => {
   const paths = filesBelow(".github/workflows");
   assert.equal(paths.length, 3);
-  const [, version] = /^readonly DENO_VERSION=(.*)$/m.exec(read(".ci/run")) ??
-    [];
-  for (const path of paths) {
-    for (const [line] of read(path).matchAll(/^.*uses: [^.].*$/gm)) {
-      assert.match(line, /# v\d+\.\d+\.\d+$/, "says which version it is");
+  for (const path of filesBelow(".github")) {
+    for (const [, action = ""] of read(path).matchAll(/uses: ([^.].*)$/gm)) {
+      // By commit: whoever may move a tag could put other code under it.
+      assert.match(action, /^[\w-]+\/[\w-]+@[\da-f]{40} # v\d+\.\d+\.\d+$/);
     }
+  }
+  for (const path of paths) {
     for (const [, image = ""] of read(path).matchAll(/image: (.*)$/gm)) {
       assert.match(image, /@sha256:[\da-f]{64}$/);
     }
@@ -44,13 +46,7 @@ Deno.test("the workflows are YAML, with few permissions and fixed versions", () 
     for (const { steps = [] } of Object.values(workflow.jobs)) {
       for (const { uses, run, with: inputs } of steps) {
         assert.ok((uses === undefined) !== (run === undefined), path);
-        // By commit: whoever may move a tag could put other code under it.
-        if (uses !== undefined) {
-          assert.match(uses, /^[\w-]+\/[\w-]+@[\da-f]{40}$/);
-        }
-        if (uses?.startsWith("denoland/")) {
-          assert.equal(inputs?.["deno-version"], version);
-        }
+        assert.ok(!uses?.startsWith("denoland/"), `${path} pins its own Deno`);
         // Otherwise git keeps the job's token, and every later step can read it.
         if (uses?.startsWith("actions/checkout@")) {
           assert.equal(inputs?.["persist-credentials"], false, path);
@@ -154,10 +150,7 @@ Deno.test("a private repository publishes without attestations", () => {
 });
 
 Deno.test("hashes pin the Deno that checks and builds, from any registry", () => {
-  const { dependencies } = JSON.parse(read("build/deno/package.json"));
-  const [, version] = /^readonly DENO_VERSION=(.*)$/m.exec(read(".ci/run")) ??
-    [];
-  assert.deepEqual(dependencies, { deno: version });
+  const version = pinned.dependencies.deno;
   const { packages } = JSON.parse(
     read("build/deno/package-lock.json"),
   ) as { packages: Record<string, Record<string, string>> };

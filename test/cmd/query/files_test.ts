@@ -23,7 +23,7 @@ Deno.test("outputNameOf() gives each member a file of its own in the directory",
     .map(outputNameOf);
   assert.equal(new Set(names).size, names.length);
   for (const name of names) {
-    assert.match(name, /^(?!NUL$)[^-./\\:\0][^/\\:\0]*$/);
+    assert.match(name, /^(?!NUL$)[^./\\:\0-][^/\\:\0]*$/);
     assert.ok(new TextEncoder().encode(name).length <= 255);
   }
 });

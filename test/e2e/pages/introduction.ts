@@ -1,8 +1,11 @@
 /** The notes for the README and the other pages that a new user reads; see `notes.ts`. */
 
+import pinned from "../../../build/deno/package.json" with { type: "json" };
 import { eventually, on } from "./guides.ts";
 import { type Page, SIMULATED } from "./notes.ts";
 import { DENO } from "./sandbox.ts";
+
+const NPX_DENO = `npx -y deno@${pinned.dependencies.deno}`;
 
 export const INTRODUCTION: Readonly<Record<string, Page>> = {
   "README.md": {
@@ -14,12 +17,12 @@ shift 2
 exec ${DENO} "$@"
 END`,
     notes: {
-      "npx -y deno@2.9.6 task demo": { stays: /n5 sees n1, n2, n3, n4, n5/ },
-      "npx -y deno@2.9.6 task test": { skipped: "this is one of the tests" },
-      "npx -y deno@2.9.6 task compile --all": {
+      [`${NPX_DENO} task demo`]: { stays: /n5 sees n1, n2, n3, n4, n5/ },
+      [`${NPX_DENO} task test`]: { skipped: "this is one of the tests" },
+      [`${NPX_DENO} task compile --all`]: {
         skipped: "downloads a Deno for each system",
       },
-      "npx -y deno@2.9.6 task compile": { first: "rm -rf dist" },
+      [`${NPX_DENO} task compile`]: { first: "rm -rf dist" },
       // The last terminal that was opened is that of web2.
       "dist/serf why web2": { first: "kill -9 -- -$!" },
     },

@@ -319,7 +319,8 @@ Deno.test("Journal.read() ends a page that is long enough, and says that there i
   );
   const pagesOf = async (query: { readonly bytesMax: number }) => {
     const pages: number[][] = [];
-    for (let since = "", hasMore = true; hasMore;) {
+    let since = "";
+    for (let hasMore = true; hasMore;) {
       const page = await log.read({ ...all, ...query, since });
       assert.equal(page.lost, 0);
       pages.push(numbersIn(page.records));
