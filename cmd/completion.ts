@@ -140,7 +140,7 @@ function bashScript(commands: readonly KnownCommand[]): string {
       // Members are offered per command, because `agent -node=` takes a new
       // name.
       const at = offer === "@members" ? `"${name} -${flag}"` : `*" -${flag}"`;
-      patterns.set(offer, (patterns.get(offer) ?? new Set()).add(at));
+      patterns.getOrInsert(offer, new Set()).add(at);
     }
   }
   const choices = [...patterns].map(([offer, at]) =>

@@ -263,7 +263,7 @@ async function missingDirectories(merged: MergedSettings): Promise<string[]> {
     const path = String(merged[name]).replace(UNIX_SCHEME, "");
     const directory = directoryOf(path);
     if (!isMadeByService(path) || !await isMissing(directory)) continue;
-    needed.set(directory, [...needed.get(directory) ?? [], label]);
+    needed.getOrInsert(directory, []).push(label);
   }
   return [...needed].map(([directory, keys]) =>
     `The directory ${directory} of '${keys.join("' and '")}' does not exist; ` +

@@ -2,8 +2,8 @@
  * Takes paths apart and joins them. No other file looks for the separator in a path.
  *
  * Windows has two separators, drives and shares, so `node:path` does the work there. Other
- * systems only have the slash, so there we avoid that module, which would cost each agent 6 MB
- * and 15 ms.
+ * systems only have the slash, so there we avoid that module, which would cost each agent about
+ * 2 MB and 15 ms.
  *
  * The last argument of each function is for tests.
  */

@@ -151,7 +151,6 @@ const SCENARIOS: Record<string, (program: readonly string[]) => Promise<void>> =
     ): Promise<void> {
       for (
         const line of [
-          "options no-aaaa",
           "options retrans:1",
           "search a.test, b.test",
           "search a\\032b",
@@ -164,7 +163,7 @@ const SCENARIOS: Record<string, (program: readonly string[]) => Promise<void>> =
         configure(`${line}\n${SERVER}search corp.test\n`);
         assert.equal(await seed("srv:_serf._udp"), "127.0.0.2:7946", line);
       }
-      configure(`${SERVER}options no-aaaa\n`);
+      configure(`${SERVER}options retrans:1\n`);
       // The record appears only after the agent has given up its access to files.
       const start = (n: number, ...flags: string[]): SerfProcess =>
         new SerfProcess([

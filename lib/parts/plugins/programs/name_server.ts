@@ -34,9 +34,7 @@ export function nameTableOf(
   const table = new Map<string, Set<string>>();
   for (const [name, address] of entries) {
     const key = `${name.toLowerCase()} ${address.includes(":") ? "AAAA" : "A"}`;
-    const addresses = table.get(key);
-    if (addresses === undefined) table.set(key, new Set([address]));
-    else addresses.add(address);
+    table.getOrInsert(key, new Set()).add(address);
   }
   return table;
 }

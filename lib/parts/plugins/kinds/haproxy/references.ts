@@ -78,7 +78,7 @@ export function findTrackers(
       const [name, owner = proxy] = target.split("/").reverse();
       if (!name || owner !== backend) continue;
       const cutting = args.includes("shutdown-sessions") ? [proxy] : [];
-      trackers.set(name, [...trackers.get(name) ?? [], ...cutting]);
+      trackers.getOrInsert(name, []).push(...cutting);
     }
   }
   return trackers;

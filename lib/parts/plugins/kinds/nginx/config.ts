@@ -84,8 +84,7 @@ export class NginxConfig {
     this.files = files;
     for (const file of files) {
       for (const mask of includes.matching(file.path)) {
-        if (!this.#included.has(mask)) this.#included.set(mask, []);
-        this.#included.get(mask)?.push(file);
+        this.#included.getOrInsert(mask, []).push(file);
       }
     }
   }
