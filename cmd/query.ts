@@ -34,8 +34,6 @@ const RELAY_FACTOR_MAX = 255;
 const FILE_FLAGS: readonly string[] = ["file", "nodes-from", "output-dir"];
 const NO_RESULTS =
   `-results needs our agent, and not HashiCorp's. No query was sent. ${NEWER_AGENT_ADVICE}`;
-const NO_FILES =
-  `-file needs a later release of our agent. No query was sent. ${NEWER_AGENT_ADVICE}`;
 
 /** It must not advise a repeat, because a handler that succeeds without output does not respond. */
 const NO_RESPONSE_HINT =
@@ -226,7 +224,7 @@ export const command: Command = agentCommand({
       return 0;
     }, {
       needs: outputDir ? ["read", "write"] : [],
-      unsupportedText: file ? NO_FILES : NO_RESULTS,
+      unsupportedText: NO_RESULTS,
       onMissedKeepAlive,
     });
   },

@@ -1,10 +1,8 @@
 /**
  * The real views of a balancer's agent, in virtual time, with one list of the role
- * `web` as a plug-in makes it. They come from this checkout or from another, which
- * may be of release 0.2.1.
+ * `web` as a plug-in makes it. They come from this checkout or from another.
  */
 
-import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import type { Selector } from "../../lib/selection/selection.ts";
 import {
@@ -26,56 +24,25 @@ export type Views =
   & typeof import("../../lib/views/member.ts")
   & typeof import("../../lib/views/published.ts")
   & typeof import("../../lib/views/server_store.ts")
-  & typeof import("../../lib/views/traffic.ts")
-  /** The name of `withRetained` in 0.2.1. */
-  & { withLastServers?(published: Published): readonly ViewMember[] };
+  & typeof import("../../lib/views/traffic.ts");
 
 /** @param checkout a directory with the sources; this one if absent */
 export async function loadViews(checkout?: string): Promise<Views> {
   const root = checkout === undefined
     ? new URL("../../", import.meta.url)
     : pathToFileURL(`${checkout}/`);
-  const hasOldNames = !existsSync(new URL("lib/views/server_store.ts", root));
   const files = [
     "agent_views",
     "engine",
     "member",
     "published",
-    hasOldNames ? "servers_memory" : "server_store",
+    "server_store",
     "traffic",
   ];
   const modules = files.map((file) =>
     import(new URL(`lib/views/${file}.ts`, root).href)
   );
-  const views = Object.assign({}, ...await Promise.all(modules));
-  if (hasOldNames) {
-    addAliases(views, {
-      ServerStore: "ServersMemory",
-      servicePortAt: "offerAt",
-      withRetained: "withKept",
-    });
-    addAliases(views.ViewEngine.prototype, {
-      handleProbeResults: "handleDials",
-      memberStates: "census",
-      nextProbeMs: "nextDialMs",
-      takeProbes: "takeDials",
-    });
-  }
-  return views;
-}
-
-/** Makes the members of release 0.2.2 and earlier available under their current names. */
-function addAliases(
-  target: object,
-  oldNames: Readonly<Record<string, string>>,
-): void {
-  for (const [name, oldName] of Object.entries(oldNames)) {
-    Object.defineProperty(target, name, {
-      get(): unknown {
-        return this[oldName];
-      },
-    });
-  }
+  return Object.assign({}, ...await Promise.all(modules));
 }
 
 const WEB: Selector = {
@@ -188,13 +155,7 @@ export class Balancer {
   step(reports: readonly Report[], nowMs: number): void {
     if (this.#agent === undefined) return;
     const { engine, list } = this.#agent;
-    const canProbe = engine.takeProbes !== undefined;
-    // Releases up to 0.2.6 also take the time.
-    const listener: { handleSilence(isSilent: boolean, nowMs: number): void } =
-      engine;
-    if (canProbe) {
-      listener.handleSilence(this.#gossip.hearsNobody(nowMs), nowMs);
-    }
+    engine.handleSilence(this.#gossip.hearsNobody(nowMs));
     if (reports.length > 0) {
       engine.handleMembers(
         reports.map((each) => [each.name, this.#memberOf(each)]),
@@ -203,11 +164,9 @@ export class Balancer {
     }
     const ended = this.#probes.filter(({ endMs }) => endMs <= nowMs);
     this.#probes = this.#probes.filter(({ endMs }) => endMs > nowMs);
-    if (canProbe) {
-      engine.handleProbeResults(ended.map(({ result }) => result), nowMs);
-    }
+    engine.handleProbeResults(ended.map(({ result }) => result), nowMs);
     engine.handleTimeout(nowMs);
-    for (const probe of canProbe ? engine.takeProbes(nowMs) : []) {
+    for (const probe of engine.takeProbes(nowMs)) {
       this.#dial(probe, nowMs);
     }
     this.#read(list.published);
@@ -229,13 +188,8 @@ export class Balancer {
   #read(published: Published): void {
     if (published === this.#published || published.held?.by === "cold") return;
     this.#published = published;
-    const {
-      withRetained,
-      withLastServers = withRetained,
-      trafficOf,
-      servicePortAt,
-    } = this.#views;
-    const active = trafficOf(withLastServers(published), servicePortAt(""))
+    const { withRetained, trafficOf, servicePortAt } = this.#views;
+    const active = trafficOf(withRetained(published), servicePortAt(""))
       .filter(({ state }) => state === "active");
     this.servers = active.map(({ member }) => member);
     for (const { member, obstacle } of active) {

@@ -14,7 +14,7 @@ Deno.test("patternOf() matches the fixed words literally, and each value by its 
 });
 
 // Both ends share one definition, so no other test would notice that it has changed.
-Deno.test("the words that cross the wire are those of 0.2.15", () => {
+Deno.test("the words that cross the wire are those of the last release", () => {
   const pairs: readonly (readonly [string, string])[] = [
     [words.NO_KEYRING, "Keyring is empty (encryption not enabled)"],
     [words.SENDS_PLAINTEXT, "Keys are told only when all members encrypt"],

@@ -184,9 +184,7 @@ export class Encryption implements OpenPart {
     if (missing > 1) return "it has not reached the previous stage";
     const from = quoteText(query.sourceNode);
     if (!isProven(step, query.ltime, keyring.keys())) {
-      const { name } = this.#engine.localMember();
-      return `${from} has not proven that it has the key. Earlier releases ` +
-        `cannot: update it, or run this at ${name}`;
+      return `${from} has not proven that it has the key`;
     }
     // Set the rules before the keys, so that plaintext is never refused in between.
     this.#setRules(RULES[stage]);

@@ -153,7 +153,7 @@ export function pushesOf(
   return [{ sha256, size, pushedMs, ...isPrivate && { isPrivate } }, ...before];
 }
 
-/** A push is private if any report of it says so, because an agent of 0.2.15 passes it on without that. */
+/** A push is private if any report of it says so, because files that 0.2.15 has stored lack that mark. */
 function withPrivacy<P extends Push>(push: P, reports: readonly Push[]): P {
   const isPrivate = reports.some((each) =>
     each.isPrivate && each.sha256 === push.sha256 &&

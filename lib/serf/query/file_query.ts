@@ -17,8 +17,8 @@
  * - A copy that is sent again has the same Lamport time and id, so all agents drop a duplicate.
  *
  * Agents add a newline to a payload that lacks one, which would damage a file. So such a query has
- * `VERBATIM_FILTER`. We take it as the request to add nothing. HashiCorp's agents and our earlier
- * releases take it as a filter for a tag that they lack, and do not run the query.
+ * `VERBATIM_FILTER`. We take it as the request to add nothing. HashiCorp's agents take it as a
+ * filter for a tag that they lack, and do not run the query.
  */
 
 import { formatEndpoint } from "../../kit/address.ts";
@@ -38,7 +38,7 @@ const STREAMS_MAX = 32;
 const FIRST_WINDOW_BYTES = 131_072;
 /** A member is unreachable after this many failed knocks. */
 const KNOCKS_MAX = 2;
-/** How often a copy is sent, by how its last stream has ended. Old agents ignore some files. */
+/** How often a copy is sent, by how its last stream has ended. HashiCorp's agents ignore some files. */
 const SENDS_MAX = { sent: 2, broken: 4 } as const;
 const TOO_SLOW = "the connection is slow, or loses packets";
 const NEWLINE = 0x0a;

@@ -10,7 +10,7 @@ const SILENT = "it has not confirmed the query";
 export const SILENT_RESULT = bareResult("no-answer", SILENT);
 const SILENT_ON_VERBATIM = bareResult(
   "no-answer",
-  `${SILENT}; HashiCorp's and older agents need a file that ends with a newline`,
+  `${SILENT}; HashiCorp's agents need a file that ends with a newline`,
 );
 
 /** The result of a member that has sent nothing. */

@@ -184,7 +184,7 @@ Deno.test("decodePushedTable() leaves out what is not valid", () => {
   }
 });
 
-Deno.test("a push stays private if a member of 0.2.15 reports it too", () => {
+Deno.test("a push stays private if a member that has stored it without that mark reports it too", () => {
   const plain = { name: "app", sha256: "1".repeat(64), size: 1, pushedMs: 1 };
   const secret = { ...plain, isPrivate: true } as const;
   for (const order of [[plain, secret], [secret, plain]]) {

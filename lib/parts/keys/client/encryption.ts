@@ -30,8 +30,6 @@ const HASHICORP_CAPABILITIES = { isEncrypting: true, acceptsPlaintext: false };
 
 const HASHICORP_REMEDY =
   "runs HashiCorp's agent: put the key into its configuration, and restart it";
-const EARLIER_RELEASE_REMEDY =
-  "has an earlier release: upgrade it, put the key into its configuration, and restart it";
 
 /** The stage of a live member, and the fingerprint of the key that it uses or will use. */
 export interface MemberStage extends StepAnswer {
@@ -56,9 +54,7 @@ export interface EncryptionStep {
 export async function surveyStages(client: RpcClient): Promise<StageSurvey> {
   const keys = await new KeyRotator(client).survey();
   const { keyrings, unknown, capabilities } = keys;
-  const able = [...capabilities].filter(([, { takesSteps }]) => takesSteps)
-    .map(([name]) => name);
-  const answers = await askForStep(client, "plain", able);
+  const answers = await askForStep(client, "plain", [...capabilities.keys()]);
   const memberStageOf = (name: string): MemberStage => {
     const answer = answers.get(name);
     if (answer !== undefined) return answer;
@@ -67,13 +63,9 @@ export async function surveyStages(client: RpcClient): Promise<StageSurvey> {
     const hasKey = key !== "" ||
       capabilities.get(name)?.acceptsPlaintext === false;
     const member = { key, stage: stageOf(memberCapabilities, hasKey) };
-    if (able.includes(name)) return { ...member, problem: "no answer" };
-    return {
-      ...member,
-      remedy: capabilities.has(name)
-        ? EARLIER_RELEASE_REMEDY
-        : HASHICORP_REMEDY,
-    };
+    return capabilities.has(name)
+      ? { ...member, problem: "no answer" }
+      : { ...member, remedy: HASHICORP_REMEDY };
   };
   const names = [...keyrings.keys(), ...unknown.keys()].sort();
   const members = new Map(names.map((name) => [name, memberStageOf(name)]));

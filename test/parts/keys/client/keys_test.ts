@@ -289,12 +289,12 @@ Deno.test("surveyStages() infers the stages of members that do not tell them", a
   });
   const rows = [...(await surveyStages(client)).members.values()].map((
     { stage, key, problem, remedy },
-  ) => [stage, key, problem ?? remedy?.match(/HashiCorp|earlier/)?.[0]]);
+  ) => [stage, key, problem ?? remedy?.match(/HashiCorp/)?.[0]]);
   assert.deepEqual(rows, [
     ["encrypted", idOf(A), "HashiCorp"],
     ["plain", "", "HashiCorp"],
-    ["prepared", idOf(A), "earlier"],
-    ["encrypted", "", "earlier"],
+    ["prepared", idOf(A), "no answer"],
+    ["encrypted", "", "no answer"],
     ["plain", "", "no answer"],
   ]);
 });
