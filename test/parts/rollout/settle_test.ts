@@ -467,6 +467,16 @@ testVirtual(
   },
 );
 
+testVirtual(
+  "a member that restarts once has all of -timeout to settle",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    site.releases.set("good", downIn([7, 10]));
+    const { code, stdout } = await site.deploy("good", "-timeout=15s");
+    assert.equal(code, 0, stdout);
+  },
+);
+
 testVirtual("a quick -resume replaces the watch", async (cluster) => {
   const checks = [{ name: "web", exec: ["health"], interval: "1m" }];
   const site = await Site.start(cluster, { checks });
