@@ -9,6 +9,7 @@ import { httpGet } from "../../lib/net/http_request.ts";
 import { lookupHost } from "../../lib/net/resolve.ts";
 import type { CheckSpec, CheckTarget } from "../../lib/parts/checks/entry.ts";
 import { runCheck } from "../../lib/parts/checks/run.ts";
+import { fileFindings } from "../../lib/parts/plugins/kinds/haproxy/inspect.ts";
 import { type OracleRecord, read, response } from "../tools/dns/dns_packet.ts";
 import { lacksNamespaces } from "../tools/network/namespace.ts";
 import { runInSandbox, serveJob } from "../tools/network/sandbox.ts";
@@ -32,6 +33,9 @@ const records: OracleRecord[] = [
   { name: "both.corp.test", type: "A", data: "127.0.0.1" },
 ];
 
+/** The names of all queries so far. */
+const asked: string[] = [];
+
 /** Serves `records` and a wildcard below apps.test, and ignores names below silent.test. */
 async function serveNames(): Promise<void> {
   const at = { transport: "udp", hostname: "127.0.0.53", port: 53 } as const;
@@ -39,6 +43,7 @@ async function serveNames(): Promise<void> {
   for await (const [bytes, from] of socket) {
     const query = read(bytes);
     const { name, type } = query.questions[0] ?? assert.fail();
+    asked.push(name);
     if (name.endsWith(".silent.test")) continue;
     const known = name.endsWith(".apps.test")
       ? [{ name, type: "A", data: "127.0.0.99" }]
@@ -94,6 +99,23 @@ const SCENARIOS: Record<string, (program: readonly string[]) => Promise<void>> =
         assert.equal(await check(tcp(host)), `Connected to ${host}:80`);
       }
       assert.match(await Deno.readTextFile("/etc/hosts"), /localhost/);
+    },
+
+    async "an installation without members looks up no server"(): Promise<
+      void
+    > {
+      configure(SERVER);
+      const file = "/run/haproxy.cfg";
+      Deno.writeTextFileSync(
+        file,
+        "backend web\n  server a a.silent.test:80\n",
+      );
+      const findings = await fileFindings(
+        { file, socket: "/run/none", haproxy: ["haproxy"] },
+        { given: new Set(), members: () => Promise.resolve([]) },
+      );
+      assert.ok(findings.some(({ text }) => text.endsWith("members: a")));
+      assert.deepEqual(asked, []);
     },
 
     async "a check tries all addresses, and verifies the name"(): Promise<
