@@ -4,6 +4,7 @@ import {
   decodeTokens,
   encodeTokens,
   readTokensFile,
+  timeText,
   writeTokensFile,
 } from "../../lib/access/access_file.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
@@ -53,7 +54,10 @@ Deno.test("decodeTokens() says which token is wrong, and why", () => {
     [token, /not a list of tokens/],
     [[{ ...token, expire: "" }], /did you mean 'expires'/],
     [[{ ...token, sha256: "ab" }], /'sha256' must be the hash/],
-    [[{ ...token, expires: "2027-13-01T00:00:00Z" }], /must be a time in UTC/],
+    [
+      [{ ...token, expires: "2027-13-01T00:00:00Z" }],
+      /must be a time of RFC 3339/,
+    ],
     [["x"], /^token 1: not an object/],
     [[token, {}], /^token 2: 'name' is missing/],
     [[{ ...token, name: "-" }], /the name "-" must have/],
@@ -64,8 +68,11 @@ Deno.test("decodeTokens() says which token is wrong, and why", () => {
     [[{ ...token, allow: "read" }], /'allow' must be a list/],
     [[{ ...token, allow: [1] }], /not a string/],
     [[{ ...token, allow: ["event"] }], /needs a name/],
-    [[{ ...token, expires: "2027-02-30T00:00:00Z" }], /must be a time in UTC/],
-    [[{ ...token, expires: 5 }], /must be a time in UTC/],
+    [
+      [{ ...token, expires: "2027-02-30T00:00:00Z" }],
+      /must be a time of RFC 3339/,
+    ],
+    [[{ ...token, expires: 5 }], /must be a time of RFC 3339/],
     [[token, { ...token, name: "b" }], /^token 2: (ab)+ appears twice/],
     [[token, { ...token, sha256: "cd".repeat(32) }], /ci appears twice/],
     [Array(1_001).fill(token), /1001 tokens, at most 1000/],
@@ -95,7 +102,7 @@ Deno.test("decodeTokens() says where the error is", () => {
   }
 });
 
-Deno.test("decodeTokens() reads a time with an offset, as `date -Is` prints it", () => {
+Deno.test("decodeTokens() reads every time of RFC 3339, and no impossible one", () => {
   const read = (expires: string) =>
     decodeTokens(JSON.stringify([{ name: "anonymous", allow: [], expires }]))[0]
       ?.expiresMs;
@@ -104,16 +111,35 @@ Deno.test("decodeTokens() reads a time with an offset, as `date -Is` prints it",
       "31T00:00:00+00:00",
       "31T05:30:00+05:30",
       "30T16:00:00-08:00",
+      "31T00:00:00.000Z",
+      "31T00:00:00.000000000001-00:00",
+      "31t00:00:00z",
+      "31 00:00:00+00:00",
     ]
   ) {
     assert.equal(read(`2027-01-${time}`), Date.UTC(2027, 0, 31), time);
   }
+  assert.equal(read("1970-01-01T00:00:01.25Z"), 1_250);
+  assert.equal(read("2016-12-31T23:59:60Z"), Date.UTC(2017, 0));
+  assert.equal(read("2016-12-31T15:59:60.5-08:00"), Date.UTC(2017, 0) + 500);
+  for (
+    const time of ["9999-12-31T23:59:59-08:00", "0000-01-01T00:00:00+01:00"]
+  ) {
+    // `serf token` must be able to write it back.
+    const expiresMs = read(time) ?? assert.fail();
+    assert.equal(read(timeText(expiresMs)), expiresMs, time);
+  }
   for (
     const time of [
       "2027-02-30T00:00:00+01:00",
+      "2027-02-29T00:00:00.000Z",
+      "2027-01-31T24:00:00Z",
+      "2027-01-31T12:00:60Z",
+      "2027-01-31T23:59:61Z",
+      "2027-01-31T00:00:00.Z",
+      "2027-01-31T00:00:00+24:00",
       "2027-01-31T00:00:00+25:00",
       "2027-01-31T00:00:00",
-      "9999-12-31T23:59:59-08:00",
       "+010000-01-01T00:00:00+05:00",
     ]
   ) {
