@@ -81,7 +81,6 @@ spec:
             - -node=$(NODE_NAME)
             - -bind=$(POD_IP)
             - -retry-join=k8s:service=serf
-            # Only reads, unless a request comes from loopback.
             - -http-addr=$(POD_IP):7380
             # All programs of the node could use a port on loopback.
             - -rpc-addr=$(SERF_RPC_ADDR)
@@ -94,6 +93,18 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            # Without tokens, every pod could read the payloads of events at the HTTP port.
+            - name: SERF_RPC_AUTH
+              valueFrom:
+                secretKeyRef:
+                  name: serf-tokens
+                  key: admin
+            - name: SERF_LOCAL_CONFIG
+              value: |
+                {
+                  "rpc_auth": "$(SERF_RPC_AUTH)",
+                  "tokens_file": "/run/secrets/serf-tokens/tokens"
+                }
             - name: SERF_RPC_ADDR
               value: unix:///var/lib/serf/rpc.sock
           ports:
@@ -135,6 +146,9 @@ spec:
             - name: settings
               mountPath: /run/secrets/serf
               readOnly: true
+            - name: tokens
+              mountPath: /run/secrets/serf-tokens
+              readOnly: true
       volumes:
         # The snapshot is for an agent that crashed. A new pod needs none: it asks Kubernetes.
         - name: data
@@ -142,4 +156,8 @@ spec:
         - name: settings
           secret:
             secretName: serf
+            defaultMode: 0440
+        - name: tokens
+          secret:
+            secretName: serf-tokens
             defaultMode: 0440

@@ -57,6 +57,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            # Without tokens, every pod could read the payloads of events at the HTTP port.
+            - name: SERF_RPC_AUTH
+              valueFrom:
+                secretKeyRef:
+                  name: serf-tokens
+                  key: admin
             # $(NAME) works only for variables that are defined above.
             - name: SERF_LOCAL_CONFIG
               value: |
@@ -64,6 +70,8 @@ spec:
                   "node_name": "$(POD_NAME)",
                   "bind": "$(POD_IP)",
                   "http_addr": "$(POD_IP):7380",
+                  "rpc_auth": "$(SERF_RPC_AUTH)",
+                  "tokens_file": "/run/secrets/serf-tokens/tokens",
                   "retry_join": ["web-seeds"],
                   "leave_on_terminate": true,
                   "tags": { "role": "web", "port": "8080" },
@@ -118,10 +126,20 @@ spec:
             - name: settings
               mountPath: /run/secrets/serf
               readOnly: true
+            - name: tokens
+              mountPath: /run/secrets/serf-tokens
+              readOnly: true
       containers:
         # Put your application here, and keep the preStop hook.
         - name: web
           image: nginxinc/nginx-unprivileged:stable
+          env:
+            # For an application that reports to a ttl check, sets tags or follows events.
+            - name: SERF_RPC_AUTH
+              valueFrom:
+                secretKeyRef:
+                  name: serf-tokens
+                  key: app
           ports:
             - name: http
               containerPort: 8080
@@ -141,4 +159,8 @@ spec:
         - name: settings
           secret:
             secretName: serf
+            defaultMode: 0440
+        - name: tokens
+          secret:
+            secretName: serf-tokens
             defaultMode: 0440

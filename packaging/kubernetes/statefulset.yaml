@@ -83,13 +83,24 @@ spec:
             - -config-dir=/run/secrets/serf
             - -bind=$(POD_IP)
             - -retry-join=k8s:service=serf
-            # Only reads, unless a request comes from loopback.
             - -http-addr=$(POD_IP):7380
           env:
             - name: POD_IP
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            # Without tokens, every pod could read the payloads of events at the HTTP port.
+            - name: SERF_RPC_AUTH
+              valueFrom:
+                secretKeyRef:
+                  name: serf-tokens
+                  key: admin
+            - name: SERF_LOCAL_CONFIG
+              value: |
+                {
+                  "rpc_auth": "$(SERF_RPC_AUTH)",
+                  "tokens_file": "/run/secrets/serf-tokens/tokens"
+                }
           ports:
             - name: gossip-tcp
               containerPort: 7946
@@ -129,10 +140,17 @@ spec:
             - name: settings
               mountPath: /run/secrets/serf
               readOnly: true
+            - name: tokens
+              mountPath: /run/secrets/serf-tokens
+              readOnly: true
       volumes:
         - name: settings
           secret:
             secretName: serf
+            defaultMode: 0440
+        - name: tokens
+          secret:
+            secretName: serf-tokens
             defaultMode: 0440
   volumeClaimTemplates:
     # The snapshot, and what else the settings keep there, such as an event log.

@@ -21,7 +21,7 @@ import {
 } from "../engines.ts";
 import { read } from "../tools.ts";
 
-const [INSTALL_SIDECAR = ""] = commandsBelow("Kubernetes");
+const [CREATE_TOKENS = "", INSTALL_SIDECAR = ""] = commandsBelow("Kubernetes");
 const IMAGE = "registry.example.com/serf";
 const APPLICATION = /image: (\S*nginx\S*)/
   .exec(read("packaging/kubernetes/sidecar.yaml"))?.[1];
@@ -118,6 +118,8 @@ Deno.test({
     await host.until(
       "kubectl wait --for=condition=Ready node/node1 node/node2",
     );
+
+    await host.call(CREATE_TOKENS);
 
     const tests = {
       sidecar: testSidecar,
@@ -232,15 +234,8 @@ async function testStatefulSet(
     await host.call("kubectl rollout restart statefulset/serf");
     await host.until("kubectl logs serf-0", /no installed keys could decrypt/);
     await host.until("kubectl logs serf-1", /agent: joining: /);
-    const address = await host.call(
-      "kubectl get pod serf-1 -o jsonpath={.status.podIP}",
-    );
-    const statusOf = (path: string) =>
-      host.call(`curl -so /dev/null -w '%{http_code}' ${address}:7380/${path}`);
-    assert.deepEqual(
-      [await statusOf("healthz"), await statusOf("readyz")],
-      ["200", "503"],
-    );
+    assert.equal(await statusOf(host, "serf-1", "healthz"), "200");
+    assert.equal(await statusOf(host, "serf-1", "readyz"), "503");
   });
 }
 
@@ -266,7 +261,10 @@ async function installAndUpdate(
   await assertHealthy(host, await pods(host, "serf", podCount), podCount);
 }
 
-/** Each pod runs the current image, encrypts, ignores no file, and sees all members alive. */
+/**
+ * Each pod runs the current image, encrypts, ignores no file, sees all members alive, and
+ * shows other pods its metrics, but not its events.
+ */
 async function assertHealthy(
   host: EngineHost,
   names: readonly string[],
@@ -288,7 +286,23 @@ async function assertHealthy(
       await host.call(`kubectl logs ${pod} -c serf`),
       /is not read/,
     );
+    assert.equal(await statusOf(host, pod, "metrics"), "200");
+    assert.equal(await statusOf(host, pod, "v1/event-log"), "401");
   }
+}
+
+/** The status of a pod's response to an HTTP request without a token. */
+async function statusOf(
+  host: EngineHost,
+  pod: string,
+  path: string,
+): Promise<string> {
+  const address = await host.call(
+    `kubectl get pod ${pod} -o jsonpath={.status.podIP}`,
+  );
+  return await host.call(
+    `curl -so /dev/null -m 9 -w '%{http_code}' ${address}:7380/${path}`,
+  );
 }
 
 /** The path of the host's copy of a manifest. */
