@@ -48,6 +48,24 @@ export function isEventWanted(
   });
 }
 
+/**
+ * Whether a client that may respond counts as a handler of this query. For a query with a file,
+ * `*` is not enough, because programs that only watch use it.
+ */
+export function isQueryHandled(
+  filters: readonly EventFilter[],
+  query: {
+    readonly type: string;
+    readonly name?: string;
+    readonly isFile?: true;
+  },
+): boolean {
+  return isEventWanted(
+    query.isFile ? filters.filter(({ type }) => type !== "*") : filters,
+    query,
+  );
+}
+
 function parseElement(element: string): EventFilter {
   const match = /^(user|query):(.*)$/s.exec(element);
   return match === null

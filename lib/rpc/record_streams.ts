@@ -6,7 +6,11 @@
 
 import type { Scope } from "../access/permissions.ts";
 import type { QueryEvent, SerfEvent } from "../serf/event.ts";
-import { type EventFilter, isEventWanted } from "./event_filter.ts";
+import {
+  type EventFilter,
+  isEventWanted,
+  isQueryHandled,
+} from "./event_filter.ts";
 import {
   RpcErrorText,
   STREAMS_MAX,
@@ -296,10 +300,10 @@ export class RecordStreams {
     return this.#pending.get(id);
   }
 
-  /** Whether any event stream wants this event. */
-  wants(event: SerfEvent): boolean {
+  /** Whether any event stream makes the client a handler of this query. */
+  wants(query: QueryEvent): boolean {
     return [...this.#events.values()]
-      .some(({ filters }) => isEventWanted(filters, event));
+      .some(({ filters }) => isQueryHandled(filters, query));
   }
 
   /** Gives the monitor the lines that were logged before it, oldest first. */

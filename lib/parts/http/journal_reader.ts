@@ -13,7 +13,11 @@ import {
   snapshotOf,
 } from "../journal/gaps.ts";
 import type { JournalPage, JournalRecord } from "../journal/journal.ts";
-import { type EventFilter, isEventWanted } from "../../rpc/event_filter.ts";
+import {
+  type EventFilter,
+  isEventWanted,
+  isQueryHandled,
+} from "../../rpc/event_filter.ts";
 import { WeakMemo } from "./weak_memo.ts";
 import { HTTP_METRICS } from "./metrics.ts";
 import type { HttpPortAgent } from "./endpoint.ts";
@@ -112,7 +116,10 @@ export interface JournalStreamOptions {
   readonly recent?: number;
   /** Whether a snapshot of all members follows a gap. */
   readonly needsSnapshot?: boolean;
-  /** Whether the client may answer queries. It then counts as a responder while it reads. */
+  /**
+   * Whether the client may answer queries. It then counts as a responder while it reads, and gets
+   * the files of the queries that it handles.
+   */
   readonly mayAnswer: boolean;
   /** Whether to skip a query whose file is no longer in memory. Otherwise it has the file's digest. */
   readonly needsPayload?: boolean;
@@ -148,7 +155,8 @@ export function readEvents(
       const { event } = record;
       if (event === undefined || !isEventWanted(filters, event)) return;
       if (isCurrent !== undefined && !isCurrent(event)) return;
-      const whole = journal.withPayload(record);
+      const isHandler = options.mayAnswer && isQueryHandled(filters, event);
+      const whole = isHandler ? journal.withPayload(record) : record;
       if (whole === undefined && options.needsPayload) return;
       const sent = whole ?? record;
       return eventStreamRecords.of(sent, () => toEventStreamRecord(sent));
@@ -164,7 +172,7 @@ export function readEvents(
     subscribe(wake) {
       const unsubscribes = [
         source.subscribe(wake),
-        target.addResponder((query) => isEventWanted(filters, query)),
+        target.addResponder((query) => isQueryHandled(filters, query)),
       ];
       return () => unsubscribes.forEach((unsubscribe) => unsubscribe());
     },

@@ -17,9 +17,9 @@
  * is killed has shown them no record that its next run lacks. Without a disk
  * nothing survives the agent, and they get each record immediately.
  *
- * A query with a file is recorded with the file's size and digest, because a few
- * files would push out all other records. Only the newest files stay in memory,
- * for the programs that answer queries over HTTP.
+ * A query with a file is recorded with the file's size and digest, because the
+ * file may be private, and a few files would push out all other records. Only
+ * the newest files stay in memory, for the programs that answer queries over HTTP.
  *
  * On disk, one record or several consecutive ones may be compressed into a
  * single "packed" line (`lib/rpc/packed_lines.ts`). A client that can unpack
@@ -30,6 +30,7 @@ import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import { parseDurationOrDays } from "../../kit/duration.ts";
 import { monotonicMs } from "../../system/clock.ts";
 import { newRunId } from "../../system/entropy.ts";
+import { type FileSummary, summaryOf } from "../../system/file_summary.ts";
 import { yieldToSockets } from "../../system/cooperative_scheduler.ts";
 import type { RpcEventPage, RpcEventRequest } from "../../rpc/protocol.ts";
 import {
@@ -51,10 +52,8 @@ export const RECENT_MAX = 1_024;
  * is kept however long it is.
  */
 export const RECENT_LENGTH_MAX = 1_048_576;
-/** A longer payload fits into no gossip packet, bytes. */
-const GOSSIPED_BYTES_MAX = 1_400;
-/** How many files of queries are kept in memory. */
-const FILES_MAX = 16;
+/** How many bytes of the files of queries are kept in memory: 16 of the largest. */
+const FILES_BYTES_MAX = 1_048_576;
 /** The estimated length of a record without its strings, and of each member in it. */
 const OVERHEAD_LENGTH = 100;
 /**
@@ -87,13 +86,7 @@ export interface JournalRecord extends StoredRecord {
   /** The event; absent in notes, such as the start of the agent. */
   readonly event?: SerfEvent | undefined;
   /** Present if the event is a query, and lacks its payload; see `Journal.withPayload`. */
-  readonly file?: FileFields | undefined;
-}
-
-/** The fields that replace the payload of a query with a file. */
-interface FileFields {
-  readonly payload_bytes: number;
-  readonly payload_sha256: string;
+  readonly file?: FileSummary | undefined;
 }
 
 /** A record that is not a Serf event, such as a change by an operator. */
@@ -115,7 +108,7 @@ class RecentRecord implements JournalRecord {
     readonly atMs: number,
     readonly event: SerfEvent | undefined,
     readonly note: Note | undefined,
-    readonly file?: FileFields,
+    readonly file?: FileSummary,
   ) {}
 
   get json(): string {
@@ -195,6 +188,7 @@ export class Journal {
   #recentLength = 0;
   /** The newest queries with a file, with their payloads, by number. */
   readonly #files = new Map<number, JournalRecord>();
+  #filesBytes = 0;
   #newest: number;
   readonly #readers = new Set<() => void>();
   #wakeTimer: ReturnType<typeof setTimeout> | undefined;
@@ -310,17 +304,18 @@ export class Journal {
   #withoutFile(record: RecentRecord): RecentRecord {
     const { number, id, atMs, event } = record;
     if (event?.type !== "query" || !event.isFile) return record;
-    if (event.payload.length <= GOSSIPED_BYTES_MAX) return record;
     this.#files.set(number, record);
-    const [oldest = number] = this.#files.keys();
-    if (this.#files.size > FILES_MAX) this.#files.delete(oldest);
-    // It is loaded only now, because it takes several MB.
-    const { createHash } = process.getBuiltinModule("node:crypto");
+    this.#filesBytes += event.payload.length;
+    for (const [oldest, { event: query }] of this.#files) {
+      if (
+        this.#filesBytes <= FILES_BYTES_MAX && this.#files.size <= RECENT_MAX
+      ) break;
+      this.#files.delete(oldest);
+      this.#filesBytes -= query?.type === "query" ? query.payload.length : 0;
+    }
     const bare = { ...event, payload: EMPTY_BYTES };
-    return new RecentRecord(number, id, atMs, bare, undefined, {
-      payload_bytes: event.payload.length,
-      payload_sha256: createHash("sha256").update(event.payload).digest("hex"),
-    });
+    const file = summaryOf(event.payload);
+    return new RecentRecord(number, id, atMs, bare, undefined, file);
   }
 
   // --- Reading --------------------------------------------------------------
@@ -587,7 +582,7 @@ export function payloadBytes(
 
 function eventFields(
   event: SerfEvent,
-  file: FileFields | undefined,
+  file: FileSummary | undefined,
 ): Readonly<Record<string, unknown>> {
   const { type } = event;
   if (isMemberEvent(event)) {

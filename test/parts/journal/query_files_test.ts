@@ -40,7 +40,8 @@ async function recordsOf(journal: Journal): Promise<Record<string, unknown>[]> {
 Deno.test("the journal has the size and digest of a file, so files push no record out", async () => {
   const records = await recordsOf(journalOf(["v1", ...Array(100).fill(FILE)]));
   assert.equal(records.length, 101);
-  assert.equal(records[0]?.payload, "v1");
+  assert.partialDeepStrictEqual(records[0], { payload_bytes: 2 });
+  assert.equal(records[0]?.payload, undefined);
   const { payload, payload_bytes, payload_sha256 } = records[100] ?? {};
   assert.deepEqual(
     [payload, payload_bytes, payload_sha256],
@@ -48,22 +49,22 @@ Deno.test("the journal has the size and digest of a file, so files push no recor
   );
 });
 
-Deno.test("the journal keeps a small file, and any payload of an ordinary query", async () => {
-  for (const [bytes, isFile] of [[1_400, true], [50_000, false]] as const) {
-    const payload = "x".repeat(bytes);
-    const [record] = await recordsOf(journalOf([payload], isFile));
-    assert.equal(record?.payload, payload);
-  }
+Deno.test("the journal keeps any payload of an ordinary query", async () => {
+  const [record] = await recordsOf(journalOf([FILE], false));
+  assert.equal(record?.payload, FILE);
 });
 
 Deno.test("a program that answers over HTTP gets a query with its file, or not at all", async () => {
-  const journal = journalOf(Array(20).fill(FILE));
-  const agent = { journal } as unknown as HttpPortAgent;
-  const payloads = async (needsPayload: boolean): Promise<unknown[]> => {
+  const payloads = async (
+    file: string,
+    needsPayload: boolean,
+  ): Promise<unknown[]> => {
+    const journal = journalOf(Array(20).fill(file));
+    const agent = { journal } as unknown as HttpPortAgent;
     const records = await readEvents(agent, {
       filters: [{ type: "query", name: "" }],
       lastId: journal.idOf(0),
-      mayAnswer: false,
+      mayAnswer: true,
       needsPayload,
     }).take();
     return (records ?? []).map(({ json }) =>
@@ -71,6 +72,7 @@ Deno.test("a program that answers over HTTP gets a query with its file, or not a
     );
   };
   const newest = Array(16).fill(FILE);
-  assert.deepEqual(await payloads(true), newest);
-  assert.deepEqual(await payloads(false), [...Array(4), ...newest]);
+  assert.deepEqual(await payloads(FILE, true), newest);
+  assert.deepEqual(await payloads(FILE, false), [...Array(4), ...newest]);
+  assert.deepEqual(await payloads("v1", true), Array(20).fill("v1"));
 });

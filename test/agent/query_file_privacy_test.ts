@@ -1,0 +1,96 @@
+/**
+ * The file of `serf query -file` reaches handlers and the programs that answer queries. All other
+ * readers get its size and digest.
+ *
+ * @realtime the handler must end before its query does
+ */
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { HttpClient } from "../../lib/api/http_client.ts";
+import { serf } from "../tools/command.ts";
+import { tempFolder } from "../tools/folder.ts";
+import { servePort } from "../tools/http_port.ts";
+import { TestAgent } from "./test_agent.ts";
+
+const sha256 = (text: string) =>
+  createHash("sha256").update(text).digest("hex");
+const FILE = "password=plum-orchard\n";
+const SUMMARY = { payload_bytes: FILE.length, payload_sha256: sha256(FILE) };
+const SCOPES = { watcher: ["stream"], program: ["stream", "respond"] };
+
+Deno.test("only handlers, and programs that answer queries, get the file of a query", async () => {
+  using folder = tempFolder({
+    file: FILE,
+    tokens: JSON.stringify(
+      Object.entries(SCOPES)
+        .map(([name, allow]) => ({ name, allow, sha256: sha256(name) })),
+    ),
+  });
+  await using a = await TestAgent.start("a", {
+    rpcAuth: "owner",
+    tokensFile: folder.at("tokens"),
+    eventHandlers: ["query:install=tr a-z A-Z"],
+  });
+  await using stack = new AsyncDisposableStack();
+  const http = stack.use(await servePort(a.agent)).url;
+  const readers = [
+    ["watcher", ["query:install"], false],
+    ["program", [], false],
+    ["program", ["query"], true],
+    ["program", ["user", "query:install"], true],
+  ] as const;
+  const overRpc = [];
+  for (const [token, types] of readers) {
+    const client = stack.use(await a.connect(token));
+    overRpc.push(stack.use(await client.events({ types })));
+  }
+
+  const { stdout } = await serf([
+    ...["query", "-rpc-auth=owner", "-results"],
+    ...[`-file=${folder.at("file")}`, "install"],
+  ], { agent: a });
+  assert.match(stdout, /PLUM-ORCHARD/);
+
+  for (const [index, [token, types, getsFile]] of readers.entries()) {
+    const what = `${token} with ${types}`;
+    for await (const event of overRpc[index] ?? assert.fail()) {
+      if (event.type !== "query") continue;
+      assert.equal(event.text, getsFile ? FILE : JSON.stringify(SUMMARY), what);
+      break;
+    }
+    const events = new HttpClient({ address: http, token })
+      .events({ types: types.join(), lastId: a.agent.journal.idOf(0) });
+    for await (const { type, data } of events) {
+      if (type !== "query") continue;
+      assert.partialDeepStrictEqual(
+        data,
+        getsFile ? { payload: FILE } : SUMMARY,
+        what,
+      );
+      assert.equal("payload" in data, getsFile, what);
+      break;
+    }
+  }
+  const request = { since: "", max: 100, waitMs: 0 };
+  const log = (await a.agent.journal.read(request)).records.join();
+  assert.doesNotMatch(log + a.lines.join(), /plum-orchard/);
+});
+
+Deno.test("a stream of all events is not waited for, because it lacks the file", async () => {
+  using folder = tempFolder({ file: FILE });
+  await using a = await TestAgent.start("a");
+  await using client = await a.connect();
+  await client.stream("*", () => {});
+  const { stdout } = await serf(
+    [
+      "query",
+      "-results",
+      "-timeout=2s",
+      `-file=${folder.at("file")}`,
+      "install",
+    ],
+    { agent: a },
+  );
+  assert.match(stdout, /^a +no-handler/);
+});
