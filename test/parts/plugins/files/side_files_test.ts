@@ -40,6 +40,7 @@ class Site {
         this.#wanted === undefined
           ? Promise.reject(new PluginError("no version"))
           : Promise.resolve(utf8Bytes(this.#wanted)),
+      isPrivate: () => false,
       isStaged: () => this.#wanted === "staged",
       pushId: () => `${this.#wanted}`,
       apply: () => {

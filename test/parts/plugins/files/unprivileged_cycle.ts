@@ -27,6 +27,7 @@ const cycle = new Cycle({
     step === "withdraw"
       ? Promise.reject(new PluginError("no version"))
       : Promise.resolve(utf8Bytes(step)),
+  isPrivate: () => false,
   isStaged: () => step === "staged",
   pushId: () => step,
   async apply() {
