@@ -107,7 +107,7 @@ export function withRestartKeys(page: string): string {
 const SCOPE_TEXTS = [
   ["read", "members, statistics, metrics, coordinates, diagnoses"],
   ["stream", "following events and queries"],
-  ["respond", "answering queries"],
+  ["respond", "answering queries, and getting their files"],
   ["event:NAME", "sending events with this name"],
   ["query:NAME", "sending queries with this name"],
   ["tags:KEY", "setting and deleting this tag of the agent"],

@@ -5,6 +5,7 @@
 
 import { readKeyringFile } from "../../lib/access/keyring_file.ts";
 import { portRows } from "../../lib/access/open_ports.ts";
+import { recognizeUsers } from "../../lib/access/other_users.ts";
 import { LOCAL_CONFIG } from "../../lib/agent/config/local_config.ts";
 import type {
   MergedSettings,
@@ -31,6 +32,7 @@ export async function summarizeSecurity(
 ): Promise<SecuritySummary> {
   const { advertise, discover, statsdAddr, statsiteAddr, tokensFile } = merged;
   const encryption = await encryptionOf(merged, layers);
+  using _users = recognizeUsers();
   const ports = await openPortsOf({ merged, layers });
   const reachOf = (name: string) =>
     ports.find((port) => port.name === name)?.reach ?? "unknown";

@@ -7,8 +7,8 @@
  *          ▲                             │ lost
  *     reload, expiry ────────────────────┴─▶ subscribers end its streams
  *
- * An RPC client without a token may do everything if the agent has no tokens, as
- * with HashiCorp's agents, and otherwise what the `anonymous` entry allows. An
+ * An RPC client without a token may do what the `anonymous` entry allows. If the
+ * agent has no tokens, it may do everything, unless it is another local user. An
  * HTTP client without a token gets only `read` and `stream` of that, because a
  * proxy on this machine can make any client look local. It gets the rest only
  * on a Unix socket, or from this machine with `http.trust_local`.
@@ -19,6 +19,7 @@ import {
   type Author,
   type Caller,
   NO_PERMISSIONS,
+  type OtherUser,
   PROXY_PREFIX,
   type Refusal,
   type Scope,
@@ -45,6 +46,8 @@ import { RPC_LIMITS, type RpcLimits } from "../rpc/limits.ts";
 import type { RpcAccess } from "../rpc/port/rpc_handlers.ts";
 import type { AgentLog } from "../log/log.ts";
 import { reachOfHost } from "./open_ports.ts";
+import { otherUserOf } from "./other_users.ts";
+import type { RpcConn } from "../net/listener.ts";
 import { UiTokens } from "./ui_tokens.ts";
 import { runStartupStep, setupText } from "../system/start_error.ts";
 import { auditText } from "../kit/wording.ts";
@@ -151,13 +154,20 @@ export class AgentAccess implements AccessControl, RpcAccess {
     };
   }
 
+  otherUserOf(conn: RpcConn): OtherUser | undefined {
+    return otherUserOf(conn, isOpenToAll(this));
+  }
+
   async identify(
     token: string | undefined,
     from: string,
+    otherUser?: OtherUser,
   ): Promise<Caller | Refusal> {
     const isLocal = from.startsWith(UNIX_SCHEME) ||
       reachOfHost(ipOfEndpoint(from)) === "this machine";
-    if (token === undefined) return this.#callerWithoutToken(from, isLocal);
+    if (token === undefined) {
+      return this.#callerWithoutToken(from, isLocal, otherUser);
+    }
     const holder = await this.#holderWhenAllowed(token, from);
     return "refused" in holder ? holder : { ...holder, from, isLocal };
   }
@@ -172,6 +182,13 @@ export class AgentAccess implements AccessControl, RpcAccess {
 
   refuse(author: Author, what: string): void {
     this.#counts.denials.add();
+    if (author.otherUser?.isKnown === false) {
+      this.#lines.logProblem(
+        "WARN",
+        `agent.access: The system did not tell the user of ${author.from}, so it counts as ` +
+          "another user. A client must keep its connection open until the first response",
+      );
+    }
     this.#lines.logProblem(
       "WARN",
       changeText(author, what, "refused"),
@@ -189,8 +206,13 @@ export class AgentAccess implements AccessControl, RpcAccess {
     this.#lines.close();
   }
 
-  #callerWithoutToken(from: string, isLocal: boolean): Caller {
-    const ifTrusted = holderWithoutToken(this)?.permissions ?? NO_PERMISSIONS;
+  #callerWithoutToken(
+    from: string,
+    isLocal: boolean,
+    otherUser?: OtherUser,
+  ): Caller {
+    const holder = holderWithoutToken(this, otherUser);
+    const ifTrusted = holder?.permissions ?? NO_PERMISSIONS;
     const isTrusted = () =>
       from.startsWith(UNIX_SCHEME) ||
       isLocal && this.#settings.httpTrustLocal === true;
@@ -200,6 +222,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
     return {
       name: NO_TOKEN,
       permissions: { allows },
+      otherUser: holder?.otherUser,
       from,
       isLocal,
       ifTrusted,

@@ -2,6 +2,7 @@
 
 import { type HostPort, parseIp } from "../kit/address.ts";
 import { resolveEndpoint } from "../net/listener.ts";
+import { areUsersRecognized } from "./other_users.ts";
 
 export interface OpenPort {
   readonly name: string;
@@ -53,12 +54,22 @@ export async function describeRpcPort(
     title,
     address,
     reach,
-    users: tokens || "no token: anyone may do everything",
+    users: tokens || `no token: ${trustedUsersText(reach)}`,
     ...(tokens === "" && {
       danger: `Anyone who can reach ${address} can control this agent: it ` +
         `listens ${whereText(reach)} and 'rpc_auth' is not set`,
     }),
   };
+}
+
+/** Says who may do everything at a port of an agent without tokens. */
+export function trustedUsersText(reach: Reach): string {
+  if (reach === "owner" || !areUsersRecognized()) {
+    return "anyone may do everything";
+  }
+  return `only ${
+    isExposed(reach) ? "other machines, " : ""
+  }root and the agent's user may do everything`;
 }
 
 /** A table with the title and the description of each port. */

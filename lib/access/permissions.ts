@@ -6,6 +6,8 @@
  *                                 log, metric ◀──audit──────────┘
  */
 
+import type { RpcConn } from "../net/listener.ts";
+
 /** The scopes that take no name after a colon. */
 export const PLAIN_SCOPES = [
   "read",
@@ -19,9 +21,15 @@ export const PLAIN_SCOPES = [
   "admin",
 ] as const;
 
-/** One permission that a request needs. Any string may follow the colon. */
+/**
+ * One permission that a request needs. Any string may follow the colon.
+ *
+ * `files` is the right to get the file of a query, and to send an event that names a stored file.
+ * Every token has it. Only other local users lack it.
+ */
 export type Scope =
   | typeof PLAIN_SCOPES[number]
+  | "files"
   | `event:${string}`
   | `query:${string}`
   | `rollout:${string}`
@@ -42,7 +50,22 @@ export interface Permissions {
 
 /** The permissions of `rpc_auth`, which allow everything. */
 export const ALL_PERMISSIONS: Permissions = { allows: () => true };
+/**
+ * Without tokens, other local users get nothing that the system denies them: the agent's keys,
+ * files, log and settings, and the power to stop it. HashiCorp's applications rely on the rest.
+ */
+export const OTHER_USERS_PERMISSIONS: Permissions = {
+  allows: (scope) => !/^((admin|keys|leave|files)$|event:config:)/.test(scope),
+};
 export const NO_PERMISSIONS: Permissions = { allows: () => false };
+
+/** A client on this machine that is neither root nor the agent's user; see `other_users.ts`. */
+export interface OtherUser {
+  /** Who has all permissions, such as `root or the user serf`. */
+  readonly neededUser: string;
+  /** False if the client may be anybody, because the kernel has not told. */
+  readonly isKnown: boolean;
+}
 
 /** A client as its token identifies it. */
 export interface TokenHolder {
@@ -50,6 +73,8 @@ export interface TokenHolder {
   readonly name: string;
   /** Identifies a token of the tokens file, whose name may pass to another token. */
   readonly id?: string;
+  /** Present if the client's user decides its permissions, because the agent has no tokens. */
+  readonly otherUser?: OtherUser | undefined;
   readonly permissions: Permissions;
 }
 
@@ -65,7 +90,7 @@ export interface Caller extends TokenHolder {
 }
 
 /** Who has made a change, for the audit log. */
-export type Author = Pick<Caller, "name" | "from">;
+export type Author = Pick<Caller, "name" | "from" | "otherUser">;
 
 export interface Refusal {
   /**
@@ -88,8 +113,15 @@ export interface AccessControl {
    * @param token the token as the client sent it; `undefined` if it sent none
    * @param from `ip:port`, or `unix:///path` for a Unix socket; with
    *   `PROXY_PREFIX` in front, the client does not count as local
+   * @param otherUser the result of `otherUserOf` for its connection
    */
-  identify(token: string | undefined, from: string): Promise<Caller | Refusal>;
+  identify(
+    token: string | undefined,
+    from: string,
+    otherUser?: OtherUser,
+  ): Promise<Caller | Refusal>;
+  /** Says who has connected. Call it at once when a connection is accepted. */
+  otherUserOf(conn: RpcConn): OtherUser | undefined;
   /**
    * Logs and counts a change.
    *

@@ -84,6 +84,7 @@ export function coversScope(
   patterns: readonly string[],
   scope: Scope,
 ): boolean {
+  if (scope === "files") return true;
   // A client that may drain a member may also give the reason.
   const isReason = scope === `tags:${DRAIN_REASON_TAG}`;
   if (isReason && coversScope(patterns, "tags:drain")) return true;

@@ -8,6 +8,8 @@
 
 import {
   ALL_PERMISSIONS,
+  OTHER_USERS_PERMISSIONS,
+  type OtherUser,
   type Permissions,
   type TokenHolder,
 } from "../access/permissions.ts";
@@ -30,7 +32,7 @@ export interface KnownTokens {
   readonly tokens?: Pick<TokenRegistry, "anonymous" | "find"> | undefined;
 }
 
-/** Whether the agent has no tokens, so that every client may do everything. */
+/** Whether the agent has no tokens, so that no client needs one. */
 export function isOpenToAll({ authKey, tokens }: KnownTokens): boolean {
   return authKey === "" && tokens === undefined;
 }
@@ -46,10 +48,18 @@ function currentPermissions(find: () => Permissions | undefined): Permissions {
  */
 export function holderWithoutToken(
   knownTokens: KnownTokens,
+  otherUser?: OtherUser,
 ): TokenHolder | undefined {
+  const ifOpen = otherUser ? OTHER_USERS_PERMISSIONS : ALL_PERMISSIONS;
   const find = () =>
-    isOpenToAll(knownTokens) ? ALL_PERMISSIONS : knownTokens.tokens?.anonymous;
-  return find() && { name: NO_TOKEN, permissions: currentPermissions(find) };
+    isOpenToAll(knownTokens) ? ifOpen : knownTokens.tokens?.anonymous;
+  return find() && {
+    name: NO_TOKEN,
+    permissions: currentPermissions(find),
+    get otherUser() {
+      return isOpenToAll(knownTokens) ? otherUser : undefined;
+    },
+  };
 }
 
 export function holderOf(
@@ -57,29 +67,21 @@ export function holderOf(
   knownTokens: KnownTokens,
 ): TokenHolder | "expired" | "wrong" {
   const { authKey } = knownTokens;
-  // If the agent has no tokens, the empty token is correct, as in HashiCorp's
-  // Serf.
-  const hasOwner = () =>
-    knownTokens.authKey === authKey &&
-    (authKey !== "" || isOpenToAll(knownTokens));
-  if (hasOwner() && isSameSecret(token, authKey)) {
-    const find = () => hasOwner() ? ALL_PERMISSIONS : undefined;
+  if (authKey !== "" && isSameSecret(token, authKey)) {
+    const find = () =>
+      knownTokens.authKey === authKey ? ALL_PERMISSIONS : undefined;
     return { name: OWNER, permissions: currentPermissions(find) };
   }
   return knownTokens.tokens?.find(token) ?? "wrong";
 }
 
-/**
- * Whether a client may do everything because it knows `rpc_auth`, or because
- * the agent has no tokens. Such a client gains nothing from guessing tokens, so
- * its guesses are not limited.
- */
-export function hasFullAccess(
+/** Whether a client gains nothing from guessing tokens, because it knows `rpc_auth`, or there are none. */
+export function hasNothingToGuess(
   { name, permissions }: TokenHolder,
   knownTokens: KnownTokens,
 ): boolean {
-  return permissions.allows("admin") &&
-    (name === OWNER || isOpenToAll(knownTokens));
+  return isOpenToAll(knownTokens) ||
+    name === OWNER && permissions.allows("admin");
 }
 
 /**

@@ -5,6 +5,8 @@
  * Source: serf, `cmd/serf/command/agent/event_handler.go`.
  */
 
+import type { Permissions } from "../access/permissions.ts";
+
 export interface EventFilter {
   /** An event type, or `*`. */
   readonly type: string;
@@ -49,7 +51,7 @@ export function isEventWanted(
 }
 
 /**
- * Whether a client that may respond counts as a handler of this query. For a query with a file,
+ * Whether a client counts as a handler of this query. For a query with a file,
  * `*` is not enough, because programs that only watch use it.
  */
 export function isQueryHandled(
@@ -59,11 +61,12 @@ export function isQueryHandled(
     readonly name?: string;
     readonly isFile?: true;
   },
+  permissions: Permissions,
 ): boolean {
-  return isEventWanted(
-    query.isFile ? filters.filter(({ type }) => type !== "*") : filters,
-    query,
-  );
+  if (!permissions.allows("respond")) return false;
+  if (!query.isFile) return isEventWanted(filters, query);
+  return permissions.allows("files") &&
+    isEventWanted(filters.filter(({ type }) => type !== "*"), query);
 }
 
 function parseElement(element: string): EventFilter {

@@ -4,7 +4,7 @@
  * that a busy stream does not hold up the others.
  */
 
-import type { Scope } from "../access/permissions.ts";
+import type { Permissions, Scope } from "../access/permissions.ts";
 import type { QueryEvent, SerfEvent } from "../serf/event.ts";
 import {
   type EventFilter,
@@ -301,9 +301,9 @@ export class RecordStreams {
   }
 
   /** Whether any event stream makes the client a handler of this query. */
-  wants(query: QueryEvent): boolean {
+  wants(query: QueryEvent, permissions: Permissions): boolean {
     return [...this.#events.values()]
-      .some(({ filters }) => isQueryHandled(filters, query));
+      .some(({ filters }) => isQueryHandled(filters, query, permissions));
   }
 
   /** Gives the monitor the lines that were logged before it, oldest first. */

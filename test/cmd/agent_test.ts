@@ -5,6 +5,7 @@
  */
 
 import assert from "node:assert/strict";
+import { trustedText } from "../tools/local_users.ts";
 import { startUpRows, startUpTable } from "../../lib/agent/console.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { readSettings } from "../agent/read_settings.ts";
@@ -172,7 +173,7 @@ Deno.test("agent lists all its ports, who may use them, and what is open to othe
   const open = rpc.replace("127.0.0.1", "0.0.0.0");
   const args = [`-bind=${bind}`, `-rpc-addr=${open}`, `-http-addr=${http}`];
   const all = "all addresses of this machine";
-  const forAll = "no token: anyone may do everything";
+  const forAll = `no token: ${trustedText("exposed")}`;
   const lines = logOf(await runBriefly(args, rpc));
   assert.equal(
     lines[0],

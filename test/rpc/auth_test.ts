@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { digestOf, TokenRegistry } from "../../lib/access/token_registry.ts";
 import {
-  hasFullAccess,
+  hasNothingToGuess,
   holderOf,
   isSameSecret,
   type KnownTokens,
@@ -13,17 +13,17 @@ function holder(token: string, known: KnownTokens) {
   return found;
 }
 
-Deno.test("hasFullAccess() holds for rpc_auth until it changes, and for no named token", () => {
+Deno.test("hasNothingToGuess() holds for rpc_auth until it changes, and for no named token", () => {
   const tokens = new TokenRegistry(() => 0);
   tokens.replace([
     { name: "ci", digest: digestOf("ci"), allow: ["admin"], expiresMs: 1 },
   ]);
   const known = { authKey: "master", tokens };
   const owner = holder("master", known);
-  assert.equal(hasFullAccess(owner, known), true);
-  assert.equal(hasFullAccess(holder("ci", known), known), false);
+  assert.equal(hasNothingToGuess(owner, known), true);
+  assert.equal(hasNothingToGuess(holder("ci", known), known), false);
   known.authKey = "next";
-  assert.equal(hasFullAccess(owner, known), false);
+  assert.equal(hasNothingToGuess(owner, known), false);
 });
 
 Deno.test("isSameSecret() takes only the whole secret", () => {

@@ -88,6 +88,8 @@ export class OpenAccess implements AccessControl, RpcAccess {
     return Promise.resolve({ from, isLocal: true, name: "-", permissions });
   }
 
+  otherUserOf(): undefined {}
+
   audit(_caller: Caller, what: string, result: string): void {
     this.lines.push(`${what}: ${result}`);
   }

@@ -13,8 +13,6 @@ import type { QueryEvent } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
 
 const NEWLINE = utf8Bytes("\n");
-/** The first bytes of a file reference; see `lib/parts/pushed_files/file_reference.ts`. */
-const REFERENCE_START = utf8Bytes('{"claim":');
 
 /** An event as a script gets it, either live or from the journal. */
 export type ScriptEvent = RecordedEvent["event"] | QueryEvent;
@@ -49,11 +47,6 @@ export function handlerEnvironment(
       break;
   }
   return variables;
-}
-
-/** Whether a payload may stand for a file. This spares other payloads the code that decodes it. */
-export function mayReferToFile(payload: Uint8Array): boolean {
-  return REFERENCE_START.every((byte, i) => payload[i] === byte);
 }
 
 /** The standard input of a script for an event. */

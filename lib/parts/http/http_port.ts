@@ -20,8 +20,11 @@ import {
   isExposed,
   type Reach,
   reachOf,
+  reachOfHost,
+  trustedUsersText,
   whereText,
 } from "../../access/open_ports.ts";
+import { ipOfEndpoint } from "../../kit/source.ts";
 import type { LoadedPart, OpenPart } from "../part.ts";
 import { Admission } from "./admission.ts";
 import { makeApi, type PartEndpoints } from "./api.ts";
@@ -95,7 +98,10 @@ export async function openHttpPort(
     isClosed: () => isClosed,
     admit(conn) {
       const from = peerOf(conn, at);
-      const peer = { from, source: sourceOf(from) };
+      // Other clients are never trusted, so their users do not matter.
+      const isLoopback = reachOfHost(ipOfEndpoint(from)) === "this machine";
+      const otherUser = isLoopback ? agent.access.otherUserOf(conn) : undefined;
+      const peer = { from, source: sourceOf(from), otherUser };
       const client = new HttpConnection(conn, { peer, admission, api });
       if (admission.admit(client, peer.source)) {
         client.serve().catch(reportError);
@@ -134,9 +140,11 @@ export async function openHttpPort(
 /** Says what clients may do on an agent without tokens. */
 function usersText(reach: Reach, trustsLocal: boolean): string {
   if (reach !== "owner" && !trustsLocal) return "anyone may read";
+  if (reach === "owner") return trustedUsersText(reach);
+  const local = trustedUsersText("this machine");
   return isExposed(reach)
-    ? "others may read, this machine may do everything"
-    : "anyone may do everything";
+    ? `other machines may read, and on this one ${local}`
+    : local;
 }
 
 /** Returns the host names by which browsers may reach this agent, in lower case. */

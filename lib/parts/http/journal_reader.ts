@@ -18,6 +18,7 @@ import {
   isEventWanted,
   isQueryHandled,
 } from "../../rpc/event_filter.ts";
+import type { Permissions } from "../../access/permissions.ts";
 import { WeakMemo } from "./weak_memo.ts";
 import { HTTP_METRICS } from "./metrics.ts";
 import type { HttpPortAgent } from "./endpoint.ts";
@@ -117,10 +118,10 @@ export interface JournalStreamOptions {
   /** Whether a snapshot of all members follows a gap. */
   readonly needsSnapshot?: boolean;
   /**
-   * Whether the client may answer queries. It then counts as a responder while it reads, and gets
-   * the files of the queries that it handles.
+   * The client's permissions, unless it only displays queries. If it may answer them, it counts as
+   * a responder while it reads, and gets the files of the queries that it handles.
    */
-  readonly mayAnswer: boolean;
+  readonly answersWith: Permissions | undefined;
   /** Whether to skip a query whose file is no longer in memory. Otherwise it has the file's digest. */
   readonly needsPayload?: boolean;
   /** Whether an event is still worth sending. By default all are. */
@@ -132,7 +133,8 @@ export function readEvents(
   target: HttpPortAgent,
   options: JournalStreamOptions,
 ): RecordSource {
-  const { filters, lastId, recent = 0, needsSnapshot, isCurrent } = options;
+  const { filters, lastId, recent = 0, needsSnapshot, isCurrent, answersWith } =
+    options;
   const { journal } = target;
   const { oldest, newest } = journal;
   const last = lastId === undefined ? undefined : journal.numberOf(lastId);
@@ -155,7 +157,8 @@ export function readEvents(
       const { event } = record;
       if (event === undefined || !isEventWanted(filters, event)) return;
       if (isCurrent !== undefined && !isCurrent(event)) return;
-      const isHandler = options.mayAnswer && isQueryHandled(filters, event);
+      const isHandler = answersWith &&
+        isQueryHandled(filters, event, answersWith);
       const whole = isHandler ? journal.withPayload(record) : record;
       if (whole === undefined && options.needsPayload) return;
       const sent = whole ?? record;
@@ -166,13 +169,15 @@ export function readEvents(
       return gapAfter(to, lossGap(lost, { from: journal.idOf(first), to }));
     },
   });
-  if (!options.mayAnswer) return source;
+  if (answersWith === undefined) return source;
   return {
     ...source,
     subscribe(wake) {
       const unsubscribes = [
         source.subscribe(wake),
-        target.addResponder((query) => isQueryHandled(filters, query)),
+        target.addResponder((query) =>
+          isQueryHandled(filters, query, answersWith)
+        ),
       ];
       return () => unsubscribes.forEach((unsubscribe) => unsubscribe());
     },

@@ -3,12 +3,16 @@
  * our responses can be written with one system call, and our streams need no queue.
  */
 
+import type { OtherUser } from "../../access/permissions.ts";
+
 /** Where a request comes from. */
 export interface HttpPeer {
   /** `ip:port`, or `unix:///path` for a Unix socket. */
   readonly from: string;
   /** The source whose limits the request shares; see `kit/source.ts`. Empty for a Unix socket. */
   readonly source: string;
+  /** Present for a loopback client that is neither root nor the agent's user. */
+  readonly otherUser?: OtherUser | undefined;
 }
 
 export interface HttpRequest {

@@ -13,6 +13,7 @@
  */
 
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
+import { mayReferToFile } from "../../kit/file_payload.ts";
 import { parseJson } from "../../kit/schema.ts";
 import { FILE_BYTES_MAX } from "./limits.ts";
 
@@ -36,8 +37,6 @@ const REFERENCE_BYTES_MAX = 9_216;
 const HOLDERS_MAX = 16;
 /** The latest time that a `Date` can hold. Source: ECMAScript, "Time Values and Time Range". */
 const TIME_MS_MAX = 8.64e15;
-/** Every reference begins with these bytes, so other payloads need not be parsed. */
-const START = utf8Bytes('{"claim":1,');
 const SHA256 = /^[0-9a-f]{64}$/;
 const CONFIG_NAME = /^[\w.-]{1,64}$/;
 
@@ -90,7 +89,7 @@ export function decodeFileReference(
   payload: Uint8Array,
 ): FileReference | undefined {
   if (payload.length > REFERENCE_BYTES_MAX) return undefined;
-  if (!START.every((byte, i) => payload[i] === byte)) return undefined;
+  if (!mayReferToFile(payload)) return undefined;
   let fields: Record<string, unknown>;
   try {
     fields = parseJson(utf8Text(payload));

@@ -126,6 +126,7 @@ export class RpcConnection {
     this.#source = source;
     this.#session = new ServerSession({
       knownTokens: target.access,
+      otherUser: target.access.otherUserOf(conn),
       limits,
       peer,
       commands: target.commands,
@@ -216,7 +217,7 @@ export class RpcConnection {
   /** Whether the client gets this query, and is allowed to answer it. */
   mayAnswer(query: QueryEvent): boolean {
     const { tokenHolder, streams } = this.#session;
-    return streams.wants(query) && tokenHolder.permissions.allows("respond");
+    return streams.wants(query, tokenHolder.permissions);
   }
 
   /** Ends the connection after its pending responses. */
@@ -407,7 +408,8 @@ export class RpcConnection {
   }
 
   get #author(): Author {
-    return { name: this.#session.tokenHolder.name, from: this.#peer };
+    const { name, otherUser } = this.#session.tokenHolder;
+    return { name, otherUser, from: this.#peer };
   }
 
   #audit({ request, args }: IncomingRequest, result: string): void {

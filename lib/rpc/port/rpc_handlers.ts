@@ -69,7 +69,9 @@ export type RpcHandlers = RpcHandlersFor<Omit<Requests, SessionRequests>>;
 
 /** The agent's tokens and audit log, which all ports share. */
 export interface RpcAccess
-  extends KnownTokens, Pick<AccessControl, "audit" | "refuse" | "subscribe"> {
+  extends
+    KnownTokens,
+    Pick<AccessControl, "audit" | "otherUserOf" | "refuse" | "subscribe"> {
   readonly authLimiter: AuthRateLimiter;
 }
 

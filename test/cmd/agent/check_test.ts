@@ -1,6 +1,7 @@
 /** `serf agent -check`: the problems it finds and the settings it shows. */
 
 import assert from "node:assert/strict";
+import { trustedText } from "../../tools/local_users.ts";
 import { fileURLToPath } from "node:url";
 import { freeAddress } from "../../tools/e2e/ports.ts";
 import { check, KEY, messages, rowsOf } from "./check.ts";
@@ -246,7 +247,7 @@ Deno.test("-check -format=report prints everything as one document", async () =>
   );
   const { ports, rpc, gossip, ...others } = security;
   const reach = "all addresses";
-  const everybody = "no token: anyone may do everything";
+  const everybody = `no token: ${trustedText("exposed")}`;
   assert.deepEqual(ports, [
     { name: "rpc", address, reach, users: everybody },
     {

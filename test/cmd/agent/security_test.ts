@@ -1,6 +1,7 @@
 /** What `serf agent -check` says of who can reach the agent, and what they may do. */
 
 import assert from "node:assert/strict";
+import { trustedText } from "../../tools/local_users.ts";
 import { fileURLToPath } from "node:url";
 import { DEFAULT_SETTINGS } from "../../../lib/agent/config/table.ts";
 import { summarizeSecurity } from "../../../cmd/agent/security.ts";
@@ -8,6 +9,7 @@ import { tempFolder } from "../../tools/folder.ts";
 import type { Outcome } from "../../tools/run.ts";
 import { check, KEY, messages } from "./check.ts";
 
+const LOCAL = trustedText("local");
 const EXPOSED =
   "Warning: Anyone who can reach ADDRESS can control this agent: " +
   "it listens WHERE and 'rpc_auth' is not set";
@@ -102,7 +104,7 @@ Deno.test("-check summarizes the security of the agent", {
 }, async () => {
   assert.deepEqual(securityOf(await check([])), [
     "encryption  off: anyone who can reach the gossip port can take part",
-    "RPC port    127.0.0.1:7373, only for this machine; no token: anyone may do everything",
+    `RPC port    127.0.0.1:7373, only for this machine; no token: ${LOCAL}`,
     "gossip      0.0.0.0, reachable at all addresses of this machine; no key: anyone may join",
     "handlers    none",
     "discovery   off",
@@ -157,7 +159,7 @@ Deno.test("-check says for each port who may use it", async () => {
     /^Warning: Anyone who can reach 0\.0\.0\.0:7380 can read members/,
   );
   assert.deepEqual(securityOf(open).slice(1, 6), [
-    "RPC port    127.0.0.1:7373, only for this machine; no token: anyone may do everything",
+    `RPC port    127.0.0.1:7373, only for this machine; no token: ${LOCAL}`,
     "HTTP port   0.0.0.0:7380, reachable at all addresses of this machine; no token: anyone may read",
     "DNS port    127.0.0.1:7353, only for this machine; anyone may ask for members",
     "file port   127.0.0.1:7001, only for this machine; no key: anyone may send files",
@@ -167,8 +169,8 @@ Deno.test("-check says for each port who may use it", async () => {
   const trusting = `-config-file=${folder.at("trusting")}`;
   for (
     const [more, users] of [
-      [[trusting], "others may read, this machine may do everything"],
-      [[trusting, "-http-addr=127.0.0.1:7380"], "anyone may do everything"],
+      [[trusting], `other machines may read, and on this one ${LOCAL}`],
+      [[trusting, "-http-addr=127.0.0.1:7380"], LOCAL],
       [["-http-addr=unix://DIR/http.sock"], "anyone may do everything"],
     ] as const
   ) {
@@ -187,7 +189,7 @@ Deno.test("-check says for each port who may use it", async () => {
   assert.equal(
     securityOf(tls)[2],
     "RPC, TLS    0.0.0.0:7374, reachable at all addresses of this machine; " +
-      "no token: anyone may do everything",
+      `no token: ${trustedText("exposed")}`,
   );
   const closed = await check([...flags, "-rpc-auth=x", `-encrypt=${KEY}`]);
   assert.deepEqual(

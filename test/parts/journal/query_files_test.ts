@@ -1,6 +1,7 @@
 /** The files of `serf query -file` stay out of the journal, but reach the programs that answer. */
 
 import assert from "node:assert/strict";
+import { ALL_PERMISSIONS } from "../../../lib/access/permissions.ts";
 import { createHash } from "node:crypto";
 import type { HttpPortAgent } from "../../../lib/parts/http/endpoint.ts";
 import { readEvents } from "../../../lib/parts/http/journal_reader.ts";
@@ -64,7 +65,7 @@ Deno.test("a program that answers over HTTP gets a query with its file, or not a
     const records = await readEvents(agent, {
       filters: [{ type: "query", name: "" }],
       lastId: journal.idOf(0),
-      mayAnswer: true,
+      answersWith: ALL_PERMISSIONS,
       needsPayload,
     }).take();
     return (records ?? []).map(({ json }) =>
