@@ -89,7 +89,7 @@ export const command: Command = agentCommand({
       }
       if (isJson) return call.fail("Remote side ended the monitor!");
       terminal.out(REMOTE_ENDED_TEXT);
-      if (call.values["rpc-auth"] !== "") terminal.out(TOKEN_ENDED_TEXT);
+      if (call.connector.hasToken) terminal.out(TOKEN_ENDED_TEXT);
       return 1;
     }),
 });

@@ -17,11 +17,11 @@ import type { Terminal } from "./terminal.ts";
  * @param consequence the end of the sentence
  */
 export async function warnIfAlone(
-  call: Pick<AgentCall, "terminal" | "values">,
+  call: Pick<AgentCall, "terminal" | "connector">,
   client: RpcClient,
   consequence?: string,
 ): Promise<void> {
-  if (call.values["rpc-auth"] !== "" || await liveCount(client) !== 1) return;
+  if (call.connector.hasToken || await liveCount(client) !== 1) return;
   printAloneWarning(call.terminal, consequence);
 }
 

@@ -54,6 +54,7 @@ checkCalls(RpcClient, {
       onReply: is.absent,
     }),
   },
+  authenticate: { token: is.text },
   call: { request: is.openOptions({}, { command: is.text }) },
   members: {
     selection: is.maybe({

@@ -88,6 +88,11 @@ const REQUESTS: Readonly<Record<string, string>> = {
 
 const PAIR = "Write KEY=VALUE.\n";
 const FORMAT = "    -format takes text or json\n";
+const GIVE_TOKEN =
+  `Give a token with -rpc-auth or SERF_RPC_AUTH, such as the agent's rpc_auth.
+On its machine, you can also keep the token in ~/.config/serf/token.
+If it has a tokens_file, make one on its machine with \`serf token create NAME -allow=SCOPE\`, and then run \`serf reload -pid=PID\`.
+`;
 /** Our additional output on standard error, below the line of HashiCorp's Serf. */
 const ADVICE: Readonly<Record<string, string>> = {
   "bool-separate-value":
@@ -127,7 +132,10 @@ for (const call of CAPTURED_CALLS) {
       printed.stdout,
       UNSORTED.includes(call.name) ? sortLines(stdout) : withSortedRows(stdout),
     );
-    compareText(printed.stderr, call.stderr + (ADVICE[call.name] ?? ""));
+    const advice = call.stdout.includes("Authentication required")
+      ? GIVE_TOKEN
+      : ADVICE[call.name];
+    compareText(printed.stderr, call.stderr + (advice ?? ""));
     const request = REQUESTS[call.name];
     if (request !== undefined) assert.deepEqual(target.calls, [request]);
   });

@@ -20,7 +20,8 @@ const LOOK_INTERVAL_MS = 50;
 const SHOWN_CHARS = 20_000;
 /** Variables of the person at the keyboard, or of a service or pod, which must not steer a test. */
 export const HOST_VARIABLES: readonly string[] = [
-  ...["SERF_RPC_ADDR", "SERF_RPC_AUTH", "SERF_RPC_CA", "SERF_LOCAL_CONFIG"],
+  ...["SERF_RPC_ADDR", "SERF_RPC_AUTH", "SERF_RPC_AUTH_FILE", "SERF_RPC_CA"],
+  "SERF_LOCAL_CONFIG",
   ...["RUNTIME_DIRECTORY", ...SERVICE_VARIABLES, ...POD_VARIABLES],
 ];
 /**

@@ -39,9 +39,13 @@ Deno.test("a command that cannot reach an agent tells people how to fix it", asy
     terminal.isTerminal = true;
     const seen = await serf(args, { terminal });
     assert.match(seen.stderr, hint);
-    // Programs read what HashiCorp's command prints, and nothing else.
+    // Programs read what HashiCorp's command prints. Only the mail of cron gets a hint.
     const { code, stdout, stderr } = await serf(args);
-    assert.deepEqual([code, stdout, stderr], [1, seen.stdout, ""]);
+    assert.deepEqual([code, stdout], [1, seen.stdout]);
+    assert.match(
+      stderr,
+      stdout.includes("Authentication required") ? hint : /^$/,
+    );
     assert.match(stdout, /^Error .*\n$/);
   }
 });
