@@ -94,12 +94,12 @@ export function encodePage(
   }
 }
 
-/** Decodes the response to `pageRequest`, also from a member that ignores the payload. */
+/** Decodes the response to `pageRequest`. Any other payload has no `total`. */
 export function decodePage(payload: Uint8Array): ChecksPage {
   const { total, checks } = Object(jsonIn(payload));
   return Number.isInteger(total) && Array.isArray(checks)
     ? { total, checks: checks.filter(isFailedCheck) }
-    : { checks: decodeFailed(payload) };
+    : { checks: [] };
 }
 
 /** Whether the output of a check in a page may have been cut. */

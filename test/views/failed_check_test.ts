@@ -49,8 +49,8 @@ Deno.test("a page keeps the output of passing checks back", () => {
   });
 });
 
-Deno.test("decodePage() tells the answer of an earlier release from a whole list", () => {
+Deno.test("decodePage() takes no other answer for a whole list", () => {
   const checks = [failed("web", "503")];
-  assert.deepEqual(decodePage(encodeFailed(checks)), { checks });
+  assert.deepEqual(decodePage(encodeFailed(checks)), { checks: [] });
   assert.deepEqual(decodePage(utf8Bytes("{")), { checks: [] });
 });

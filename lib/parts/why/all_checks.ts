@@ -32,7 +32,7 @@ type Ask = (payload: Uint8Array) => Promise<Uint8Array>;
 export interface MemberChecks {
   /** In the configured order. */
   readonly checks: readonly MemberCheck[];
-  /** False if the member did not answer, or its release reports only failing checks. */
+  /** False if the member did not answer. */
   readonly complete: boolean;
 }
 

@@ -95,7 +95,7 @@ const CHECKS = object({
     "The member's checks, in the configured order",
   ),
   complete: flag(
-    "False if the member did not answer, or its release reports only failing checks",
+    "False if the member did not answer",
   ),
 });
 
