@@ -5,6 +5,7 @@ import {
   withoutSecrets,
   withoutSecretsIn,
 } from "../../lib/kit/secret_text.ts";
+import { processorMsOf } from "../tools/computing_time.ts";
 
 Deno.test("withoutSecrets() hides what has the name of a secret, and nothing else", () => {
   const cases = {
@@ -52,10 +53,9 @@ Deno.test("withoutSecretsIn() looks into lists, maps and objects", () => {
 Deno.test("withoutSecrets() does not take quadratic time for a long word", () => {
   const words = ["a", "-", "token", "://"].map((part) => part.repeat(200_000));
   for (const text of [...words, `-u${"=".repeat(200_000)}`]) {
-    const startMs = performance.now();
-    assert.equal(withoutSecrets(text), text);
+    const ms = processorMsOf(() => assert.equal(withoutSecrets(text), text));
     // It takes milliseconds. In quadratic time it would take minutes.
-    assert.ok(performance.now() - startMs < 20_000, text.slice(0, 9));
+    assert.ok(ms < 20_000, text.slice(0, 9));
   }
 });
 

@@ -11,6 +11,10 @@ import {
   PluginBench,
   rawEntry,
 } from "../../../tools/plugins/harness.ts";
+import {
+  holdClockWhileComputing,
+  processorMsOf,
+} from "../../../tools/computing_time.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
 import { until } from "../../../tools/until.ts";
 
@@ -90,15 +94,16 @@ Deno.test("hash filters and Liquid's literals print their values", async () => {
 });
 
 Deno.test("checkNames() does not take quadratic time for many variables", () => {
-  const liquid = new Liquid();
-  const parsed = Array.from({ length: 10_000 }, (_, i) =>
-    liquid.parse(
-      `{% assign a${i} = 1 %}{% for s in servers %}{% assign b${i} = s %}{% endfor %}`,
-    )).flat();
-  const startMs = performance.now();
-  assert.deepEqual(checkNames(parsed, { servers: [{}] }), []);
-  // It takes milliseconds. In quadratic time it would take minutes.
-  assert.ok(performance.now() - startMs < 20_000);
+  const count = 80_000;
+  const variables = Array.from({ length: count }, (_, i) => [`a${i}`, 1]);
+  const example = { ...Object.fromEntries(variables), servers: [{}] };
+  const loop = new Liquid().parse("{% for s in servers %}{{ s }}{% endfor %}");
+  const parsed = Array(count).fill(loop).flat();
+  const ms = processorMsOf(() =>
+    assert.deepEqual(checkNames(parsed, example), [])
+  );
+  // It takes a fraction of a second. In quadratic time it would take half a minute.
+  assert.ok(ms < 5_000, `${ms} ms`);
 });
 
 Deno.test("checkNames() forgets the variable of a loop at its end", () => {
@@ -107,6 +112,10 @@ Deno.test("checkNames() forgets the variable of a loop at its end", () => {
   assert.throws(
     () => check("{% for s in servers %}{% endfor %}{{ s }}"),
     /"s" does not exist/,
+  );
+  assert.throws(
+    () => check("{% for s in servers %}{% endfor %}{{ unknown }}"),
+    (error) => /the names here are servers\b(?!,)/.test(Deno.inspect(error)),
   );
   assert.deepEqual(
     check("{% for servers in servers %}{% endfor %}{{ servers.first.name }}"),
@@ -332,6 +341,7 @@ Deno.test("a template is read only up to its limit", async () => {
 });
 
 Deno.test("append and prepend count only what they add", async () => {
+  using _clock = holdClockWhileComputing();
   const { options, text } = await folderWith(
     `{% for i in (1..2000) %}{% assign all = all | append: "${
       "a".repeat(99)
@@ -344,6 +354,7 @@ Deno.test("append and prepend count only what they add", async () => {
 });
 
 Deno.test("a long template is parsed in order, also inside blocks", async () => {
+  using _clock = holdClockWhileComputing();
   const numbers = Array.from({ length: 6_000 }, (_, i) => i);
   const outputs = numbers.map((i) => `{{ ${i} }}`).join("");
   const { options, text } = await folderWith(
@@ -355,6 +366,7 @@ Deno.test("a long template is parsed in order, also inside blocks", async () => 
 });
 
 Deno.test("a template that needs too much gets a plain message", async () => {
+  using _clock = holdClockWhileComputing();
   const repeated = (count: number, body: string) =>
     `{% assign a = "${
       "a".repeat(100_000)
