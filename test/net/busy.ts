@@ -27,13 +27,16 @@ export async function piecesBetweenPackets(
       since = 0;
     }
   })();
+  const sends: Promise<number>[] = [];
   await run((ms) => {
     since++;
-    socket.send(new Uint8Array(1), socket.addr);
+    sends.push(socket.send(new Uint8Array(1), socket.addr));
     work(ms);
   });
+  // Those that no packet has followed count, too.
+  most = Math.max(most, since);
+  await Promise.all(sends);
   socket.close();
   await receiving;
-  // Those that no packet has followed count, too.
-  return Math.max(most, since);
+  return most;
 }

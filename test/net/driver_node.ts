@@ -8,6 +8,7 @@ import { type DriverOptions, NodeDriver } from "../../lib/net/driver.ts";
 import { SnapshotStore } from "../../lib/disk/snapshot_store.ts";
 import type { SerfEvent } from "../../lib/serf/event.ts";
 import { PROFILES, type SwimProfile } from "../../lib/swim/config.ts";
+import { socketsPolled } from "../../lib/system/cooperative_scheduler.ts";
 import { Keyring } from "../../lib/wire/keyring.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
@@ -92,6 +93,13 @@ export class Node {
     return this.driver.request((engine, nowMs) => engine.leave(nowMs));
   }
 
+  /** Also waits for its sockets, and for the scheduler's timers, which long work has started. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.driver.shutdown();
+    await socketsPolled();
+  }
+
+  /** For a test that holds the time, in which the scheduler's timers never fire. */
   [Symbol.dispose](): void {
     this.driver.shutdown();
   }

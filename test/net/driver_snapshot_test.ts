@@ -22,7 +22,7 @@ Deno.test("NodeDriver notes an event or a query before anybody hears of it", asy
     const text = Deno.readTextFileSync(path);
     if (text.endsWith(`\n${clock}: ${event.ltime}\n`)) noted.push(event.name);
   };
-  using a = new Node("a");
+  await using a = new Node("a");
   const b = new Node("b", { snapshot, onEvent });
   await b.join(a.address);
   a.userEvent("restart");
@@ -48,7 +48,7 @@ Deno.test("NodeDriver keeps gossiping while the disk stalls", async () => {
     change: () => Promise.resolve(undefined),
   };
   const restored = readSnapshot(utf8Bytes(""), { rejoinAfterLeave: false });
-  using a = new Node("a");
+  await using a = new Node("a");
   const b = new Node("b", { snapshot: new SnapshotStore(disk, restored, {}) });
   await b.join(a.address);
   await a.sees("a alive", "b alive");
@@ -70,8 +70,8 @@ Deno.test("NodeDriver keeps gossiping while the disk stalls", async () => {
 Deno.test("NodeDriver completes its snapshot when it loses its name", async () => {
   using folder = tempFolder();
   const path = folder.at("snapshot");
-  using a = new Node("a");
-  using b = new Node("b");
+  await using a = new Node("a");
+  await using b = new Node("b");
   await b.join(a.address);
   const snapshot = await SnapshotStore.open(path, { rejoinAfterLeave: false });
   const lost = Promise.withResolvers<void>();
@@ -97,7 +97,7 @@ Deno.test("NodeDriver rewrites a snapshot that another program has changed", asy
     rejoinAfterLeave: false,
     intervalMs: 20,
   });
-  using a = new Node("a", { snapshot });
+  await using a = new Node("a", { snapshot });
   let events = 0n;
   const send = () => {
     events++;

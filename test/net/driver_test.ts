@@ -13,7 +13,7 @@ import "./timeouts.ts";
 import { lacksMoreLoopbacks } from "../tools/programs.ts";
 
 Deno.test("NodeDriver.join() lists the errors in the order of the addresses", async () => {
-  using a = new Node("a");
+  await using a = new Node("a");
   // Nobody listens there.
   const [one, two] = [freeAddress().text, freeAddress().text];
   // The system refuses this name without asking a name server, which may be away.
@@ -32,7 +32,7 @@ Deno.test("NodeDriver.join() lists the errors in the order of the addresses", as
 });
 
 Deno.test("NodeDriver lets a listener make requests", async () => {
-  using a = new Node("a", {
+  await using a = new Node("a", {
     onEvent: (event) => {
       if (event.type !== "user" || event.name !== "ping") return;
       a.userEvent("pong");
@@ -44,9 +44,9 @@ Deno.test("NodeDriver lets a listener make requests", async () => {
   await a.leave();
 });
 
-Deno.test("NodeDriver warns of a public address without encryption", () => {
+Deno.test("NodeDriver warns of a public address without encryption", async () => {
   for (const host of ["10.0.0.1", "9.9.9.9"]) {
-    using a = new Node("a", { advertise: { host, port: 0 } });
+    await using a = new Node("a", { advertise: { host, port: 0 } });
     const warning =
       "[WARN] memberlist: Binding to public address without encryption!";
     assert.equal(a.log.includes(warning), host === "9.9.9.9");
@@ -57,7 +57,7 @@ Deno.test("NodeDriver rests after a leave, also without its address", {
   ignore: lacksMoreLoopbacks(),
 }, async () => {
   let timers = 0;
-  using node = new Node("a", {
+  await using node = new Node("a", {
     host: "127.0.0.5",
     interfaceChoices: () => [],
     onTimer: () => timers++,
@@ -69,7 +69,7 @@ Deno.test("NodeDriver rests after a leave, also without its address", {
 });
 
 Deno.test("NodeDriver.query() can be given up, and then reports nothing more", async () => {
-  using a = new Node("a");
+  await using a = new Node("a");
   const seen: string[] = [];
   // Our own ack comes at once, but not before there is a way to give up.
   const giveUp = a.driver.query(
@@ -89,7 +89,7 @@ Deno.test("NodeDriver.query() can be given up, and then reports nothing more", a
 
 Deno.test("NodeDriver saves one keyring at a time, and reports failures", async () => {
   const saves: { keys: number; end: (error?: Error) => void }[] = [];
-  using a = new Node("a", {
+  await using a = new Node("a", {
     key: new Uint8Array(16),
     saveKeyring: (keys) =>
       new Promise((resolve, reject) => {
@@ -97,7 +97,7 @@ Deno.test("NodeDriver saves one keyring at a time, and reports failures", async 
         saves.push({ keys: keys.length, end });
       }),
   });
-  using b = new Node("b", { key: new Uint8Array(16) });
+  await using b = new Node("b", { key: new Uint8Array(16) });
   await b.join(a.address);
   await a.sees("a alive", "b alive");
   const install = (node: Node, byte: number) =>

@@ -11,7 +11,7 @@ import { until } from "../tools/until.ts";
 import { Node } from "./driver_node.ts";
 
 Deno.test("NodeDriver.metrics counts packets that the system refuses to send", async () => {
-  using a = new Node("a");
+  await using a = new Node("a");
   const { udpSendsFailed } = a.driver.metrics.of(NET_METRICS);
   const at = {
     transport: "udp" as const,

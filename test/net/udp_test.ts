@@ -10,14 +10,25 @@ import { until } from "../tools/until.ts";
 function open() {
   const heard = { errors: [] as string[], dropped: 0 };
   const { host: hostname, port } = freeAddress();
-  const socket = new UdpSocket(bindUdp({ hostname, port }), {
+  const conn = bindUdp({ hostname, port });
+  const sends: Promise<number>[] = [];
+  const socket = new UdpSocket({
+    addr: conn.addr,
+    receive: (buffer) => conn.receive(buffer),
+    send(bytes, to) {
+      const sent = conn.send(bytes, to);
+      sends.push(sent);
+      return sent;
+    },
+    close: () => conn.close(),
+  }, {
     onPacket: () => {},
     onSocketError: (kind, to, error) => {
       if (kind === "drop") heard.dropped++;
       else heard.errors.push(`${to} ${(error as Error).message}`);
     },
   });
-  return { socket, heard };
+  return { socket, heard, sends };
 }
 
 Deno.test("UdpSocket.send() reports failures and never throws", async () => {
@@ -39,7 +50,7 @@ Deno.test("UdpSocket.send() reports failures and never throws", async () => {
 });
 
 Deno.test("UdpSocket.send() drops packets when too many are pending", async () => {
-  const { socket, heard } = open();
+  const { socket, heard, sends } = open();
   const send = () => socket.send("127.0.0.1:9", new Uint8Array(9));
   // Nothing is awaited, so no send can finish meanwhile.
   for (let i = 0; i < 5_000; i++) send();
@@ -49,10 +60,12 @@ Deno.test("UdpSocket.send() drops packets when too many are pending", async () =
     send();
     return heard.dropped === dropped;
   });
+  await Promise.all(sends);
   assert.deepEqual(heard.errors, []);
   socket.close();
   socket.close();
   send();
+  assert.equal(sends.length, 1_025);
 });
 
 Deno.test("UdpSocket.receive() ignores the resets with which Windows reports a closed port", async () => {

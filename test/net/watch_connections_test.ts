@@ -30,8 +30,8 @@ async function watchOf(name: string, to: Node): Promise<Deno.TcpConn> {
 
 Deno.test("a watch connection closes without a goodbye if its process ends, but not in a shutdown", async () => {
   // With the local profile, a stall of one second would time out a connection.
-  using a = new Node("a", { profile: PROFILES.wan });
-  using b = new Node("b", { profile: PROFILES.wan });
+  await using a = new Node("a", { profile: PROFILES.wan });
+  await using b = new Node("b", { profile: PROFILES.wan });
   await b.join(a.address);
   const { linesClosed, tcpAccept } = a.driver.engine.swim.metrics;
   await until("the join and b's watch connection", () => tcpAccept.value >= 2);

@@ -25,8 +25,8 @@ function answering(name: string, answer: string): Node {
 }
 
 Deno.test("MemberAddresses gets no address from a silent member, or from a handler's text", async () => {
-  using lb = new Node("lb");
-  using silent = new Node("silent");
+  await using lb = new Node("lb");
+  await using silent = new Node("silent");
   using script = answering("script", "hello");
   for (const each of [silent, script]) await each.join(lb.address);
   await lb.sees("lb alive", "script alive", "silent alive");
