@@ -46,7 +46,7 @@ test("servers come, drain, fail and go, the last one too", async (nginx) => {
     ],
   );
   await plugin.inStep();
-  await until("a", async () => await nginx.get() === "a");
+  await nginx.answers("a");
   const text = await Deno.readTextFile(nginx.file);
   assert.equal(
     text.replace(/:\d+/g, ":PORT").replace(/-\w{6} /, "-SUM "),
@@ -61,13 +61,13 @@ server 127.0.0.1:PORT weight=3 backup down max_fails=0; # d
   );
   plugin.set([b]);
   await plugin.inStep();
-  await until("b", async () => await nginx.get() === "b");
+  await nginx.answers("b");
   plugin.set([]);
   await plugin.inStep();
-  await until("nothing", async () => await nginx.get() === "502");
+  await nginx.answers("502");
   plugin.set([web("g", { backup: "yes" })]);
   await plugin.inStep();
-  await until("the backup", async () => await nginx.get() === "g");
+  await nginx.answers("g");
 });
 
 test("what it refuses is never left in its file", async (nginx) => {
@@ -92,7 +92,7 @@ test("an error in somebody else's config does not take its file away", async (ng
   assert.equal(await nginx.get(), "502");
   await nginx.repair();
   await plugin.inStep();
-  await until("a", async () => await nginx.get() === "a");
+  await nginx.answers("a");
 });
 
 test("a backup does no harm where the method knows none", async (nginx) => {
@@ -106,7 +106,7 @@ test("a backup does no harm where the method knows none", async (nginx) => {
     viewMember("a", { port: nginx.serve("a") }, { ip: "127.0.0.1" }),
     viewMember("b", { port: "1", backup: "yes" }, { ip: "127.0.0.1" }),
   ]);
-  await until("a", async () => await nginx.get() === "a");
+  await nginx.answers("a");
   await plugin.inStep();
 });
 
@@ -237,7 +237,7 @@ test("one error does not suspend the only server that gets traffic", async (ngin
   isBroken = false;
   assert.equal(await nginx.get(), "a");
   plugin.set([a, b]);
-  await until("b returns", async () => await nginx.get() === "b");
+  await nginx.answers("b");
 });
 
 test("beside a hand-written server, a drained member keeps its place in a hash", async (nginx) => {
@@ -308,7 +308,7 @@ test("a configuration that is too long to read is named as the problem", async (
     [viewMember("a", { port: nginx.serve("a") }, { ip: "127.0.0.1" })],
   );
   assert.match(await plugin.failure(), /prints more than 16777216 bytes$/);
-  await until("a", async () => await nginx.get() === "a");
+  await nginx.answers("a");
 });
 
 test("an upstream with host names is handed over by its messages", async (nginx) => {
@@ -334,7 +334,7 @@ test("an upstream with host names is handed over by its messages", async (nginx)
   Deno.writeTextFileSync(config, text);
   await run([pathOf("nginx"), ...nginx.command.slice(1), "-s", "reload"]);
   await until("the warning ends", () => plugin.status.warnings?.length === 0);
-  await until("b answers", async () => await nginx.get() === "b");
+  await nginx.answers("b");
 });
 
 test("another process with the id in the pid file gets no signal", async (nginx) => {

@@ -6,7 +6,7 @@ import { viewMember } from "../../../../tools/fake_agent.ts";
 import { PluginBench } from "../../../../tools/plugins/harness.ts";
 import { lacks, lacksOwnMounts, pathOf } from "../../../../tools/programs.ts";
 import { run } from "../../../../tools/run.ts";
-import { until } from "../../../../tools/until.ts";
+import { until, untilTrue } from "../../../../tools/until.ts";
 import { NginxBench } from "./bench.ts";
 
 const INCLUDE = "include web.servers;";
@@ -23,12 +23,16 @@ async function writeLines(nginx: NginxBench, lines: string): Promise<void> {
   Deno.writeTextFileSync(config, text.replace(INCLUDE, `${lines} ${INCLUDE}`));
 }
 
-/** Waits until twelve requests get these answers, because old workers serve for a moment. */
+/**
+ * Waits until twelve requests get these answers. Old workers serve for a moment, and may close
+ * connections that have not yet sent a request.
+ */
 function hasShares(nginx: NginxBench, shares: string): Promise<void> {
-  return until(`the shares ${shares}`, async () => {
+  return untilTrue(`the shares ${shares}`, async () => {
     const answers: string[] = [];
     for (let i = 0; i < 12; i++) answers.push(await nginx.get());
-    return answers.sort().join("") === shares;
+    const found = answers.sort().join("");
+    return found === shares || found;
   });
 }
 

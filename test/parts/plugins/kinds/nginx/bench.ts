@@ -1,7 +1,7 @@
 /** A real nginx on loopback, with web servers behind it. */
 
 import { run } from "../../../../tools/run.ts";
-import { until } from "../../../../tools/until.ts";
+import { until, untilTrue } from "../../../../tools/until.ts";
 import { get, PATH, WebServers } from "../../web_servers.ts";
 import { endProcess } from "../../../../tools/process_tree.ts";
 
@@ -102,6 +102,14 @@ ${folders}${more}    upstream web {
 
   get(): Promise<string> {
     return get(`http://${this.#listen}/`);
+  }
+
+  /** Waits for this answer. An old worker that ends may close a connection without any. */
+  answers(wanted: string): Promise<void> {
+    return untilTrue(`the answer ${wanted}`, async () => {
+      const answer = await this.get();
+      return answer === wanted || answer;
+    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
