@@ -131,6 +131,29 @@ class Site {
   }
 }
 
+/** Matches the line of `serf query -results` for one member. */
+const RESULT = /^web\d {2}(ok|no-handler)\b/;
+/**
+ * Matches the end of the timeline of web2. The suspicion of either member may time out first, and
+ * the first attempt to reconnect comes at a random time.
+ */
+const DECLARED =
+  /\b(lb|web1) declared web2 failed\n(.* lb had a connection refused by the machine of web2\n)?/g;
+
+/** Returns the lines of a transcript without what the seed decides, such as the order of results. */
+function comparableLines(transcript: string): string[] {
+  const lines = transcript.split("\n").map(withoutChance).join("\n")
+    .replaceAll(DECLARED, "MEMBER declared web2 failed\n").split("\n");
+  for (let start = 0; start < lines.length; start++) {
+    let end = start;
+    while (RESULT.test(lines[end] ?? "")) end++;
+    lines.splice(start, end - start, ...lines.slice(start, end).sort());
+  }
+  return lines;
+}
+
+const isUpdate = Deno.args.includes("--update");
+
 testVirtual("an operator sees what first_week.txt shows", async (cluster) => {
   const written = Deno.readTextFileSync(RECORD);
   const site = new Site(cluster);
@@ -144,13 +167,8 @@ testVirtual("an operator sees what first_week.txt shows", async (cluster) => {
     seen.push({ ...block, output });
   }
   const now = renderTranscript(seen);
-  if (Deno.args.includes("--update")) Deno.writeTextFileSync(RECORD, now);
-  else {
-    const [actual, expected] = [now, written].map((text) =>
-      text.split("\n").map(withoutChance)
-    );
-    assert.deepEqual(actual, expected);
-  }
+  if (isUpdate) Deno.writeTextFileSync(RECORD, now);
+  else assert.deepEqual(comparableLines(now), comparableLines(written));
   assert.deepEqual(unreadableLines(seen.flatMap(({ output }) => output)), []);
   assert.deepEqual(overlongBlocks(seen), []);
-});
+}, isUpdate ? 1 : 3);

@@ -86,36 +86,55 @@ testVirtual(
     });
     const settings = { ...CARRIER, event_handlers: ["user=note"] };
     const [a, b, c] = await cluster.start(["a", "b", "c"], settings);
+    /** Waits until the handler has run on these members, and then for runs that must not come. */
+    const ranOn = async (names: string, text: string) => {
+      await cluster.until(
+        `the runs of ${text}`,
+        () => runs.length >= names.length,
+      );
+      await cluster.spread();
+      assert.deepEqual(
+        runs.splice(0).sort(),
+        [...names].map((name) => name + text),
+      );
+    };
     const send = async (text: string, copies: RegExp) => {
       a.disk.writeText(FILE, text);
       const { stdout } = await a.serf("event", `-file=${FILE}`, text);
       assert.match(stdout, copies);
-      await cluster.spread();
-      return runs.splice(0).sort();
     };
-    assert.deepEqual(await send("1", /2 other/), ["a1", "b1", "c1"]);
+    await send("1", /2 other/);
+    await ranOn("abc", "1");
     assert.doesNotMatch(b.log, /Lost event/);
     // The copy of b is damaged, and c cannot store one.
     for (const { name } of b.disk.list(BODIES)) {
       b.disk.writeText(`${BODIES}/${name}`, "x");
     }
-    assert.deepEqual(await send("1", /2 other/), ["a1", "c1"]);
+    await send("1", /2 other/);
+    await cluster.until("b gives up", () => /Lost event "1"/.test(b.log));
+    await ranOn("ac", "1");
     c.disk.fullDirectory = BODIES;
-    assert.deepEqual(await send("2", /One other/), ["a2", "b2"]);
-    assert.match(b.log, /Lost event "1"/);
+    await send("2", /One other/);
+    await cluster.until("c gives up", () => /Lost event "2"/.test(c.log));
+    await ranOn("ab", "2");
     assert.match(c.log, /Cannot store body .*no space[^]*Lost event "2"/);
     const push = await a.serf("config", "push", "app", FILE);
     assert.match(push.stdout, / c .*no space/);
-    assert.deepEqual(runs.splice(0).sort(), ["a2", "b2"]);
+    await ranOn("ab", "2");
     // A member sends more files than it may send at a time.
-    for (const text of "abcdefghijkl") await send(text, /One other/);
+    for (const text of "abcdefghijkl") {
+      await send(text, /One other/);
+      await ranOn("ab", text);
+    }
     // A connection to a member that has left would time out.
     await c.stop("SIGINT");
     cluster.system.network.cut([c.machine.ip]);
     const startMs = cluster.nowMs;
-    assert.deepEqual(await send("3", /One other/), ["a3", "b3"]);
-    assert.ok(cluster.nowMs - startMs < 3_000);
+    await send("3", /One other/);
+    assert.ok(cluster.nowMs - startMs < 1_000);
+    await ranOn("ab", "3");
   },
+  3,
 );
 
 testVirtual(

@@ -32,6 +32,8 @@ const LOOK_INTERVAL_MS = 50;
 const GOSSIP_MS = 2_000;
 /** How many lines of each agent's log a failure shows. */
 const LOG_LINES = 30;
+/** The seed of a test that names none. Another seed shows which tests pass only by chance. */
+const SEED = Number(Deno.env.get("VIRTUAL_SEED") ?? 1);
 
 /** The content of a configuration file. */
 export type Settings = Readonly<Record<string, unknown>>;
@@ -44,8 +46,11 @@ export type ClusterProgram = (
 
 export type Story = (cluster: VirtualCluster) => Promise<void>;
 
-export function testVirtual(name: string, story: Story): void {
-  Deno.test(name, () => runVirtual(story));
+/** @param seedCount how many seeds it runs with; several if random orders or delays could change its result */
+export function testVirtual(name: string, story: Story, seedCount = 1): void {
+  Deno.test(name, async () => {
+    for (let i = 0; i < seedCount; i++) await runVirtual(story, SEED + i);
+  });
 }
 
 /**
@@ -56,7 +61,7 @@ export function testVirtual(name: string, story: Story): void {
  */
 export async function runVirtual(
   story: Story,
-  seed = 1,
+  seed = SEED,
   commit?: string,
 ): Promise<void> {
   const system = new VirtualSystem(seed);

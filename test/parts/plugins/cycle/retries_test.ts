@@ -271,9 +271,14 @@ testVirtual(
     site.fails = (_, content) => content !== "old";
     await site.member.reload({ tags: { v: "new" } });
     await site.reloadsWithin(2_000);
+    // The automatic retry is due 5 to 10 s after the attempt, which begins during the reload.
+    const retryMs = cluster.nowMs + 5_000;
     await site.editAndReload();
-    assert.equal(await site.reloadsWithin(4_000), "edited old");
+    const leftMs = retryMs - cluster.nowMs;
+    assert.ok(leftMs > 2_000, `${leftMs} ms`);
+    assert.equal(await site.reloadsWithin(leftMs), "edited old");
   },
+  4,
 );
 
 testVirtual(
