@@ -156,15 +156,24 @@ class Site implements AsyncDisposable {
     const result = this.serf("drain", "-wait", node).finally(() =>
       isOver = true
     );
-    const failing = new Set<string>();
+    const startMs = performance.now();
+    const failures: string[] = [];
     while (!isOver) {
       await pause(50);
       for (const [{ name }, request] of this.#clients) {
-        if (!/^w\d$/.test(await request().catch(String))) failing.add(name);
+        const answer = await request().catch((error) => Deno.inspect(error));
+        if (/^w\d$/.test(answer)) continue;
+        const ms = Math.round(performance.now() - startMs);
+        failures.push(`${name}, after ${ms} ms: ${answer}`);
       }
     }
-    assert.deepEqual([...failing], [], "lists have failed requests");
-    return await result;
+    const outcome = await result;
+    const lines = [...failures, outcome.stdout + outcome.stderr].join("\n");
+    assert.ok(
+      failures.length === 0,
+      `Requests failed while ${node} drained:\n${lines}`,
+    );
+    return outcome;
   }
 
   /** Waits until exactly these servers answer a list's requests. */
