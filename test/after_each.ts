@@ -18,6 +18,17 @@ try {
   // Only the tests of syslog need it.
 }
 
+// If both a test and a disposal throw, Deno would show neither error. It does show a cause.
+Object.defineProperty(SuppressedError.prototype, "cause", {
+  get(this: SuppressedError) {
+    const errors = [this.suppressed, this.error];
+    return new AggregateError(
+      errors,
+      "The first error, and that of the disposal",
+    );
+  },
+});
+
 const GRACE_MS = 3_000;
 const POLL_MS = 5;
 /** The product yields with two timers in a row, and timers fire in order. */

@@ -66,8 +66,14 @@ export async function runJobProcess(
     await Promise.all([stdout.cancel(), stderr.cancel()]);
   }
   await finished;
-  const success = (await child.status).success && !hasHung;
-  return { success, hasHung, stdout: stdout.text, stderr: stderr.text };
+  const { success, signal } = await child.status;
+  const death = signal === null ? "" : `The process was ended by ${signal}\n`;
+  return {
+    success: success && !hasHung,
+    hasHung,
+    stdout: stdout.text,
+    stderr: stderr.text + death,
+  };
 }
 
 class OutputReader {

@@ -16,9 +16,9 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { runJobProcess } from "./job_process.ts";
-import type { Job, Plan } from "./plan.ts";
+import { type Job, phasesOf, type Plan } from "./plan.ts";
 import { progressLine, type Result, resultOf } from "./results.ts";
-import { needsBrowser, type Tier } from "./tiers.ts";
+import { textOf, type Tier } from "./tiers.ts";
 import { SHORT_TIER, SKIPPED_FILE } from "./tools/programs.ts";
 import { ROOT } from "./tools/run.ts";
 
@@ -100,15 +100,10 @@ export class JobRunner implements Disposable {
     ]);
   }
 
-  /**
-   * Runs the tests with a browser last. Other tests add network devices, and Chromium aborts its
-   * requests whenever an address of the machine changes, even requests to loopback.
-   */
   async #runWaiting(jobs: readonly Job[]): Promise<void> {
-    const browsing = jobs.filter(({ files }) => files.some(needsBrowser));
-    const others = jobs.filter((job) => !browsing.includes(job));
-    await this.#runAll(others, WAITING_AT_ONCE);
-    await this.#runAll(browsing, WAITING_AT_ONCE);
+    for (const phase of phasesOf(jobs)) {
+      await this.#runAll(phase, WAITING_AT_ONCE);
+    }
   }
 
   async #runAll(jobs: readonly Job[], atOnce: number): Promise<void> {
@@ -159,8 +154,11 @@ export class JobRunner implements Disposable {
     const { isSingleFile } = this;
     const timeout = new AbortController();
     const timer = setTimeout(() => timeout.abort(), limitSeconds * 1_000);
+    // It is the only report that Deno writes when it is interrupted.
+    const junitPath = join(this.#scratch, `${crypto.randomUUID()}.xml`);
     const output = await runJobProcess([
       ...["test", "-A", "--permit-no-files", ...LEAK_CHECKS],
+      `--junit-path=${junitPath}`,
       // With this flag, the result of each test is one whole line.
       ...(isSingleFile ? [] : ["--parallel"]),
       ...args,
@@ -173,7 +171,8 @@ export class JobRunner implements Disposable {
     clearTimeout(timer);
     if (signal.aborted) return;
     const seconds = (performance.now() - startMs) / 1_000;
-    const result = resultOf(output, seconds);
+    const junit = output.success ? "" : textOf(junitPath);
+    const result = resultOf({ ...output, junit }, seconds);
     this.results.set(name, result);
     if (isSingleFile) return;
     const { jobs, examples } = this.#plan;

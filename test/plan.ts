@@ -7,7 +7,15 @@
  */
 
 import { whyNotOnWindows } from "./not_on_windows.ts";
-import { isWithin, projectPathOf, textOf, type Tier, tierOf } from "./tiers.ts";
+import {
+  addsNetwork,
+  isWithin,
+  needsBrowser,
+  projectPathOf,
+  textOf,
+  type Tier,
+  tierOf,
+} from "./tiers.ts";
 import { keyOf, TIMES } from "./times.ts";
 import { filesIn } from "./tools/files_in.ts";
 
@@ -110,4 +118,20 @@ function hasExample(file: string): boolean {
   const text = textOf(file);
   // Deno refuses a file that cannot be read.
   return text === "" || /^(?: *\* )?```ts$/m.test(text);
+}
+
+/**
+ * Divides jobs into groups that must not run at the same time. Chromium aborts its requests whenever
+ * an address of the machine comes or goes, even requests to loopback, and a page whose scripts are
+ * aborted stays empty. So the tests with a browser run last, and those that also add a network run
+ * alone.
+ */
+export function phasesOf(jobs: readonly Job[]): Job[][] {
+  const browsing = jobs.filter(({ files }) => files.some(needsBrowser));
+  const alone = browsing.filter(({ files }) => files.some(addsNetwork));
+  return [
+    jobs.filter((job) => !browsing.includes(job)),
+    ...alone.map((job) => [job]),
+    browsing.filter((job) => !alone.includes(job)),
+  ];
 }

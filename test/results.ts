@@ -2,10 +2,20 @@
 
 import { stripVTControlCharacters } from "node:util";
 
-/** How much of the errors of a job is shown, characters. */
-const ERRORS_LENGTH_MAX = 30_000;
+/** How many characters the errors of a job share. */
+const ERRORS_LENGTH = 100_000;
+/** How many characters each error may have, however many there are. */
+const ERROR_LENGTH_MIN = 4_000;
 /** How many of the slowest jobs are listed. */
 const SLOWEST_JOBS = 10;
+
+const XML_ENTITIES: Readonly<Record<string, string>> = {
+  "&amp;": "&",
+  "&apos;": "'",
+  "&gt;": ">",
+  "&lt;": "<",
+  "&quot;": '"',
+};
 
 /** How many tests came to which end. Their steps are not counted. */
 export interface Counts {
@@ -34,6 +44,8 @@ export interface TestOutput {
   readonly hasHung: boolean;
   readonly stdout: string;
   readonly stderr: string;
+  /** Its JUnit report. It has the errors of a process that was interrupted before it printed them. */
+  readonly junit?: string;
 }
 
 export function resultOf(output: TestOutput, seconds: number): Result {
@@ -44,14 +56,18 @@ export function resultOf(output: TestOutput, seconds: number): Result {
   const { hasHung } = output;
   const failedList = hasHung
     ? /The following tests were pending:$(.*)/ms
-    : /^ FAILURES $(.*?)^FAILED \|/ms;
+    : /^ FAILURES $(?!.*^ FAILURES $)(.*?)^FAILED \|/ms;
   const [, failures = ""] = failedList.exec(text) ?? [];
   const skipped = /^(?:\S+ => )?\s*(.*) \.\.\. ignored(?: \(.*\))?$/gm;
   return {
     counts: { ...counts, failed },
     failedTests: failures.split("\n").filter((line) => line !== ""),
     errors: failed > 0
-      ? errorsIn(text, stripVTControlCharacters(output.stderr))
+      ? errorsIn(
+        text,
+        stripVTControlCharacters(output.stderr),
+        output.junit ?? "",
+      )
       : "",
     skippedTests: [...text.matchAll(skipped)].map(([, name = ""]) => name),
     hasHung,
@@ -71,13 +87,49 @@ function countsOf(text: string): Counts {
   };
 }
 
-/** The errors in Deno's report. If the process ended before that report, its last lines. */
-function errorsIn(stdout: string, stderr: string): string {
-  const lastLines = stdout.trimEnd().split("\n").slice(-5).join("\n");
-  const [, errors = lastLines] = /^ ERRORS $(.*?)^ FAILURES $/ms.exec(stdout) ??
-    [];
+/** Matches the place before each error in Deno's report. */
+const ERROR_START = /^(?=.*(?: => \S.*:\d+:\d+| \(uncaught error\))\nerror: )/m;
+/** Matches a line that explains no failure: a result, or a mark around a test's output. */
+const ROUTINE =
+  /^(?:.* \.\.\. (?:ok|ignored)\b.*|-+ .*output.* -+|(?:ok|FAILED) \| .*)?$/;
+
+/**
+ * Collects all that can explain a job's failure: the results of failed tests and what tests have
+ * printed, then the errors, then what Deno itself has complained about.
+ */
+function errorsIn(stdout: string, stderr: string, junit: string): string {
+  // An error may quote another report, so the real one ends at the last heading.
+  const [, progress = stdout, report] =
+    /^(.*?)^ ERRORS $(.*)^ FAILURES $/ms.exec(stdout) ?? [];
+  const printed = progress.replaceAll(
+    /^(?:.* => .* \.\.\.)?----- output end -----$/gm,
+    "",
+  )
+    .split("\n").filter((line) => !ROUTINE.test(line)).join("\n");
+  const errors = report?.split(ERROR_START) ?? failuresIn(junit);
   const complaints = stderr.replace(/^error: Test failed$/m, "");
-  return `${errors.trim()}\n${complaints}`.trim().slice(0, ERRORS_LENGTH_MAX);
+  const parts = [printed, ...errors, complaints].map((part) => part.trim())
+    .filter((part) => part !== "");
+  const lengthMax = Math.max(ERROR_LENGTH_MIN, ERRORS_LENGTH / parts.length);
+  return parts.map((part) => shortened(part, lengthMax)).join("\n\n");
+}
+
+/** The errors of the failed tests and steps in a JUnit report, each below its name. */
+function failuresIn(junit: string): string[] {
+  const failure = /<testcase name="([^"]*)"[^>]*>\s*<failure[^>]*>([^<]*)/g;
+  return [...junit.matchAll(failure)].map(([, name, error]) =>
+    stripVTControlCharacters(`${name}\nerror: ${error}`)
+      .replaceAll(/&\w+;/g, (entity) => XML_ENTITIES[entity] ?? entity)
+  );
+}
+
+/** Cuts out the middle, because an error begins with its message and ends with its cause. */
+function shortened(text: string, lengthMax: number): string {
+  const half = Math.floor(lengthMax / 2);
+  const omitted = text.length - 2 * half;
+  if (omitted <= 0) return text;
+  const gap = `\n[${omitted} characters are left out]\n`;
+  return text.slice(0, half) + gap + text.slice(-half);
 }
 
 export function sum(all: readonly Counts[]): Counts {

@@ -180,11 +180,15 @@ function list(title: string, lines: readonly string[]): void {
 async function report(call: Call, runner: JobRunner): Promise<Counts> {
   const results = [...runner.results];
   const failures = results.filter(([, { counts }]) => counts.failed > 0);
-  if (!runner.isSingleFile) {
-    if (call.scope !== "short") list("Slowest:", slowestOf(runner.results));
-    for (const [name, { errors }] of failures) {
-      write(`\n--- ${name}\n${errors}\n`);
-    }
+  const { isSingleFile } = runner;
+  if (!isSingleFile && call.scope !== "short") {
+    list("Slowest:", slowestOf(runner.results));
+  }
+  for (const [name, { errors, hasHung }] of failures) {
+    // For a single file, Deno has shown the errors, unless it was ended before its report.
+    if (!isSingleFile || hasHung) write(`\n--- ${name}\n${errors}\n`);
+  }
+  if (!isSingleFile) {
     list(
       "Failed tests:",
       failures.flatMap(([name, { failedTests }]) =>

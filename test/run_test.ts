@@ -11,10 +11,10 @@ import {
   packagesOf,
 } from "./tools/programs.ts";
 import { NOT_ON_WINDOWS, notOnWindowsText } from "./not_on_windows.ts";
-import { type Plan, planOf } from "./plan.ts";
+import { phasesOf, type Plan, planOf } from "./plan.ts";
 import { lastLine, type Result, resultOf, slowestOf, sum } from "./results.ts";
 import { forbiddenSkips } from "./skips.ts";
-import { needsBrowser, tierOf } from "./tiers.ts";
+import { tierOf } from "./tiers.ts";
 import { keyOf, TIMES, timesAfter } from "./times.ts";
 import { filesIn } from "./tools/files_in.ts";
 import { tempFolder } from "./tools/folder.ts";
@@ -33,7 +33,7 @@ function resultOfText(stdout: string, success = true, stderr = ""): Result {
   return resultOf({ success, hasHung: false, stdout, stderr }, 0);
 }
 
-function filesOf({ jobs }: Plan): string[] {
+function filesOf({ jobs }: Pick<Plan, "jobs">): string[] {
   return jobs.flatMap(({ files }) => files).sort();
 }
 
@@ -65,7 +65,18 @@ Deno.test("resultOf() reads the last summary of Deno", () => {
 Deno.test("resultOf() counts a process that ends without a report as a failure", () => {
   const { counts, errors } = resultOfText("a ... ok\n", false, "out of memory");
   assert.equal(counts.failed, 1);
-  assert.equal(errors, "a ... ok\nout of memory");
+  assert.equal(errors, "out of memory");
+});
+
+Deno.test("resultOf() shows the errors of a job that was ended, from its JUnit report", () => {
+  const junit = `<testcase name="a &gt; b" line="4">
+    <failure message="Uncaught">Error: &quot;1&quot; &amp;lt; 2</failure></testcase>
+    <testcase name="hangs"><error message="Cancelled"/></testcase>`;
+  const output = { success: false, hasHung: true, stdout: "", stderr: "" };
+  assert.equal(
+    resultOf({ ...output, junit }, 0).errors,
+    'a > b\nerror: Error: "1" &lt; 2',
+  );
 });
 
 Deno.test("resultOf() finds skipped tests, alone and beside others", () => {
@@ -306,6 +317,63 @@ Deno.test("each file runs once; errors and leaks fail it, and are listed", async
   assert.deepEqual([pids.length, new Set(pids).size], [5, 5]);
 });
 
+Deno.test("each kind of failure leaves its cause in the log of CI", {
+  // It sends signals.
+  ignore: Deno.build.os === "windows",
+}, async () => {
+  // Deno quotes the line that throws, so the source must not have the words that are looked for.
+  const helper =
+    `const fail = (text, cause) => { throw new Error(text.toUpperCase(), { cause }); };\n`;
+  const tests = {
+    errors: `
+      Deno.test("prints", () => {
+        console.log("printed".toUpperCase());
+        fail("outer", new Error("inner".toUpperCase()));
+      });
+      Deno.test("steps", async (t) => {
+        await t.step("a", async (t) => void await t.step("b", () => fail("nested")));
+      });
+      Deno.test("disposes", () => {
+        using _ = { [Symbol.dispose]: () => fail("disposal") };
+        fail("body");
+      });
+      Deno.test("is long", () => fail("head" + "-".repeat(200_000) + "tail"));
+      Deno.test("quotes", () => fail("\\n errors \\n failures \\nfailed | quoted"));`,
+    uncaught: `
+      Deno.test("throws later", () => new Promise(() => setTimeout(() => fail("uncaught"))));`,
+    killed: `Deno.test("is killed", () => Deno.kill(Deno.pid, "SIGKILL"));`,
+    interrupted: `
+      Deno.test("is ended", async (t) => {
+        await t.step("first", () => fail("earlier"));
+        Deno.kill(Deno.pid, "SIGINT");
+        await new Promise(() => setInterval(() => {}, 1_000));
+      });`,
+  };
+  using folder = tempFolder();
+  for (const [name, text] of Object.entries(tests)) {
+    folder.write(`${name}_test.ts`, helper + text);
+  }
+  const { code, stdout } = await runTests("--ci", folder.path);
+  const causes = [
+    ...[
+      "PRINTED",
+      "OUTER",
+      "INNER",
+      "NESTED",
+      "DISPOSAL",
+      "BODY",
+      "HEAD",
+      "TAIL",
+      "QUOTED",
+    ],
+    ...["UNCAUGHT", "ended by SIGKILL", "EARLIER"],
+  ];
+  assert.deepEqual(causes.filter((cause) => !stdout.includes(cause)), []);
+  assert.match(stdout, /\n {2}steps ... a ... b => /);
+  assert.ok(stdout.length < 100_000, `${stdout.length} characters`);
+  assert.equal(code, 1);
+});
+
 Deno.test("listOfSkipped() counts tests for each program, in descending order", () => {
   assert.deepEqual(listOfSkipped([]), []);
   const lines = listOfSkipped([
@@ -344,17 +412,20 @@ Deno.test("packagesOf() names each package of Debian once", () => {
   ]);
 });
 
-Deno.test("needsBrowser() finds the tests that use Chromium", () => {
-  assert.deepEqual(filesOf(planOf([], "all")).filter(needsBrowser), [
+Deno.test("phasesOf() runs no browser beside another test's network", () => {
+  const [, ...browsing] = phasesOf(planOf([], "all").jobs);
+  assert.deepEqual(browsing.map((jobs) => filesOf({ jobs })), [[
+    "test/faults/dashboard_test.ts",
+  ], [
     "lab/faults/troubles_test.ts",
     "lab/screenshots/screenshots_test.ts",
     "test/e2e/dashboard_actions_test.ts",
     "test/e2e/dashboard_incidents_test.ts",
     "test/e2e/dashboard_test.ts",
-    "test/faults/dashboard_test.ts",
     "test/parts/http/ui/large_cluster_test.ts",
     "test/parts/http/ui/outage_test.ts",
-  ]);
+    "test/tools/browser_test.ts",
+  ]]);
 });
 
 Deno.test("arguments that would run other tests than intended are refused", async () => {

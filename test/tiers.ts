@@ -55,6 +55,11 @@ export function needsBrowser(file: string): boolean {
   );
 }
 
+/** Whether a file of tests uses a `Network`, which may add an address to this machine. */
+export function addsNetwork(file: string): boolean {
+  return /\/(faults\/lan|network\/network)\.ts";$/m.test(textOf(file));
+}
+
 function declaresNeed(file: string): boolean {
   const paths = new Set([file]);
   for (const path of paths) {
