@@ -6,6 +6,7 @@
 
 import type { Permissions, Scope } from "../access/permissions.ts";
 import type { QueryEvent, SerfEvent } from "../serf/event.ts";
+import type { FileSummary } from "../system/file_summary.ts";
 import {
   type EventFilter,
   isEventWanted,
@@ -19,6 +20,7 @@ import {
 } from "./protocol.ts";
 import {
   encodeEvent,
+  encodeFileSummary,
   encodeLine,
   encodeReply,
   type QueryRecord,
@@ -60,12 +62,17 @@ interface StreamedEvent {
   readonly event: SerfEvent;
   /** For a query, the number with which this client answers it. */
   readonly id: bigint;
+  /** Present if the event is a query whose file the client does not get. */
+  readonly summary?: FileSummary;
 }
 
 const EVENTS: Content<StreamedEvent> = {
   name: "event",
   wordOf: () => "event",
-  encode: (seq, { event, id }) => encodeEvent(seq, event, id),
+  encode: (seq, { event, id, summary }) =>
+    summary && event.type === "query"
+      ? encodeFileSummary(seq, event, summary)
+      : encodeEvent(seq, event, id),
 };
 const LOG: Content<string> = {
   name: "logs",
@@ -320,6 +327,15 @@ export class RecordStreams {
       this.#pending.set(id, event);
       // Forget the oldest query, as if its deadline had passed.
       this.#pending.delete(id - BigInt(PENDING_QUERIES_MAX));
+    }
+  }
+
+  /** Only streams of all events get a summary. The readers of other streams expect a query. */
+  offerSummary(event: QueryEvent, summary: FileSummary): void {
+    for (const { stream, filters } of this.#events.values()) {
+      if (filters.some(({ type }) => type === "*")) {
+        stream.offer({ event, id: 0n, summary });
+      }
     }
   }
 

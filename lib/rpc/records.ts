@@ -7,7 +7,13 @@
  * files.
  */
 
-import type { MemberEventType, SerfEvent, UserEvent } from "../serf/event.ts";
+import type { FileSummary } from "../system/file_summary.ts";
+import type {
+  MemberEventType,
+  QueryEvent,
+  SerfEvent,
+  UserEvent,
+} from "../serf/event.ts";
 import type { QueryReply } from "../serf/output.ts";
 import { concatBytes, EMPTY_BYTES } from "../kit/bytes.ts";
 import { transient } from "../kit/small_bytes.ts";
@@ -23,6 +29,7 @@ import {
   struct,
   type Type,
   u16,
+  u32,
   u64,
   u8,
 } from "../wire/record.ts";
@@ -122,6 +129,14 @@ const QUERY_EVENT = struct({
   payload: ["Payload", bytesOrNil],
 });
 
+const FILE_SUMMARY = struct({
+  type: ["Event", str],
+  ltime: ["LTime", u64],
+  name: ["Name", lossyStr],
+  payload_bytes: ["PayloadBytes", u32],
+  payload_sha256: ["PayloadSha256", str],
+});
+
 /** A record of an event stream, as a client reads it. */
 export type EventRecord =
   | {
@@ -158,6 +173,16 @@ export function encodeEvent(
   id = 0n,
 ): Uint8Array {
   return encodeRecord(seq, formOf(event.type), { ...event, id });
+}
+
+/** Its type is not `query`, so that no program takes the summary for the file, or answers it. */
+export function encodeFileSummary(
+  seq: bigint,
+  { ltime, name }: QueryEvent,
+  summary: FileSummary,
+): Uint8Array {
+  const record = { type: "query-file", ltime, name, ...summary };
+  return encodeRecord(seq, FILE_SUMMARY, record);
 }
 
 /**

@@ -6,6 +6,9 @@
  */
 
 import assert from "node:assert/strict";
+import { utf8Text } from "../../lib/kit/bytes.ts";
+import type { RecordValue } from "../../lib/client.ts";
+import { until } from "../tools/until.ts";
 import { createHash } from "node:crypto";
 import { HttpClient } from "../../lib/api/http_client.ts";
 import { serf } from "../tools/command.ts";
@@ -18,6 +21,12 @@ const sha256 = (text: string) =>
 const FILE = "password=plum-orchard\n";
 const SUMMARY = { payload_bytes: FILE.length, payload_sha256: sha256(FILE) };
 const SCOPES = { watcher: ["stream"], program: ["stream", "respond"] };
+
+/** Returns a field of a stream's record as text; empty if there is none. */
+function fieldOf(record: RecordValue | undefined, name: string): string {
+  const value = record instanceof Map ? record.get(name) : undefined;
+  return utf8Text(value?.bytes ?? value ?? new Uint8Array());
+}
 
 Deno.test("only handlers, and programs that answer queries, get the file of a query", async () => {
   using folder = tempFolder({
@@ -40,10 +49,12 @@ Deno.test("only handlers, and programs that answer queries, get the file of a qu
     ["program", ["query"], true],
     ["program", ["user", "query:install"], true],
   ] as const;
-  const overRpc = [];
+  const overRpc: RecordValue[][] = [];
   for (const [token, types] of readers) {
+    const records: RecordValue[] = [];
     const client = stack.use(await a.connect(token));
-    overRpc.push(stack.use(await client.events({ types })));
+    await client.stream(types.join() || "*", (record) => records.push(record));
+    overRpc.push(records);
   }
 
   const { stdout } = await serf([
@@ -51,14 +62,27 @@ Deno.test("only handlers, and programs that answer queries, get the file of a qu
     ...[`-file=${folder.at("file")}`, "install"],
   ], { agent: a });
   assert.match(stdout, /PLUM-ORCHARD/);
+  await serf(["query", "-rpc-auth=owner", "-timeout=1s", "install", "next"], {
+    agent: a,
+  });
 
   for (const [index, [token, types, getsFile]] of readers.entries()) {
     const what = `${token} with ${types}`;
-    for await (const event of overRpc[index] ?? assert.fail()) {
-      if (event.type !== "query") continue;
-      assert.equal(event.text, getsFile ? FILE : JSON.stringify(SUMMARY), what);
-      break;
-    }
+    const first = () =>
+      overRpc[index]?.find((each) =>
+        fieldOf(each, "Event").startsWith("query")
+      );
+    await until(what, () => first() !== undefined);
+    // No program may take a summary for the query, and install it.
+    assert.deepEqual(
+      ["Event", "Payload", "PayloadSha256"].map((name) =>
+        fieldOf(first(), name)
+      ),
+      getsFile || types.length > 0
+        ? ["query", getsFile ? FILE : "next", ""]
+        : ["query-file", "", sha256(FILE)],
+      what,
+    );
     const events = new HttpClient({ address: http, token })
       .events({ types: types.join(), lastId: a.agent.journal.idOf(0) });
     for await (const { type, data } of events) {

@@ -122,7 +122,7 @@ export interface JournalStreamOptions {
    * a responder while it reads, and gets the files of the queries that it handles.
    */
   readonly answersWith: Permissions | undefined;
-  /** Whether to skip a query whose file is no longer in memory. Otherwise it has the file's digest. */
+  /** Whether to skip a query whose file the client does not get. Otherwise it has the file's digest. */
   readonly needsPayload?: boolean;
   /** Whether an event is still worth sending. By default all are. */
   isCurrent?(event: NonNullable<JournalRecord["event"]>): boolean;
@@ -160,7 +160,7 @@ export function readEvents(
       const isHandler = answersWith &&
         isQueryHandled(filters, event, answersWith);
       const whole = isHandler ? journal.withPayload(record) : record;
-      if (whole === undefined && options.needsPayload) return;
+      if (options.needsPayload && (whole ?? record).file) return;
       const sent = whole ?? record;
       return eventStreamRecords.of(sent, () => toEventStreamRecord(sent));
     },

@@ -10,7 +10,7 @@
  * Source: serf, `ipc.go`.
  */
 
-import type { Author } from "../../access/permissions.ts";
+import { ALL_PERMISSIONS, type Author } from "../../access/permissions.ts";
 import { unreachable } from "../../kit/assert.ts";
 import { errorDetails } from "../../kit/error_details.ts";
 import type { LogLevel } from "../../kit/log.ts";
@@ -37,6 +37,7 @@ import {
 import type { ClientLogLimiter } from "./client_log_limiter.ts";
 import type { AuthRateLimiter } from "./auth_rate_limiter.ts";
 import type { RpcEndpoint } from "../../net/endpoint.ts";
+import type { FileSummary } from "../../system/file_summary.ts";
 import { peerOf, type RpcConn } from "../../net/listener.ts";
 import type { RpcMetrics } from "../../net/metrics.ts";
 
@@ -211,6 +212,17 @@ export class RpcConnection {
   offerEvent(event: SerfEvent): void {
     if (!this.#session.streams.hasEventStreams) return;
     this.#session.streams.offerEvent(event);
+    this.#processOutputs();
+  }
+
+  /** Offers a query with a file. A client that is not its handler gets at most the summary. */
+  offerFile(query: QueryEvent, summary: FileSummary): void {
+    if (this.mayAnswer(query)) return this.offerEvent(query);
+    const { tokenHolder, streams } = this.#session;
+    if (tokenHolder.otherUser && streams.wants(query, ALL_PERMISSIONS)) {
+      this.#access.refuse(this.#author, `file of query ${query.name}`);
+    }
+    streams.offerSummary(query, summary);
     this.#processOutputs();
   }
 

@@ -18,8 +18,6 @@ import type { RpcTarget } from "./rpc_handlers.ts";
 import type { RpcEndpoint } from "../../net/endpoint.ts";
 import { RpcListener } from "../../net/listener.ts";
 import { reportError } from "../../platform/mod.ts";
-import { utf8Bytes } from "../../kit/bytes.ts";
-import type { QueryEvent } from "../../serf/event.ts";
 import { summaryOf } from "../../system/file_summary.ts";
 
 /** How often we check that the file of a Unix socket still exists. */
@@ -71,12 +69,12 @@ export class RpcServer {
     };
     this.#unsubscribe = [
       target.subscribeEvents((event) => {
-        let summary: QueryEvent | undefined;
-        for (const client of slots.admitted) {
-          const isHidden = event.type === "query" && event.isFile &&
-            !client.mayAnswer(event);
-          client.offerEvent(isHidden ? summary ??= withoutFile(event) : event);
+        if (event.type !== "query" || !event.isFile) {
+          for (const client of slots.admitted) client.offerEvent(event);
+          return;
         }
+        const summary = summaryOf(event.payload);
+        for (const client of slots.admitted) client.offerFile(event, summary);
       }),
       target.addResponder((query) =>
         [...slots.admitted].some((client) => client.mayAnswer(query))
@@ -155,10 +153,4 @@ function inodeOf(path: string): string | undefined {
   } catch {
     return undefined;
   }
-}
-
-/** A query as the clients see it that are not its handlers. */
-function withoutFile(query: QueryEvent): QueryEvent {
-  const payload = utf8Bytes(JSON.stringify(summaryOf(query.payload)));
-  return { ...query, payload };
 }
