@@ -186,7 +186,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
       this.#lines.logProblem(
         "WARN",
         `agent.access: The system did not tell the user of ${author.from}, so it counts as ` +
-          "another user. A client must keep its connection open until the first response",
+          "another user. The client has closed its connection too early, or passes through NAT",
       );
     }
     this.#lines.logProblem(

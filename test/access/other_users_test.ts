@@ -286,14 +286,20 @@ Deno.test("a program of another user does not get the file of a query", {
     const address = `unix://${await machine.tunnel(uid)}`;
     using client = await RpcClient.connect({ address });
     const queries = await client.events({ types: ["query"] });
-    const flags = ["-results", "-timeout=2s", `-file=${file}`];
-    await machine.serf(ROOT, "ours", "query", ...flags, "install");
+    await machine.serf(
+      ROOT,
+      "ours",
+      "query",
+      "-results",
+      "-timeout=2s",
+      `-file=${file}`,
+      "install",
+    );
+    await machine.serf(ROOT, "ours", "query", "-timeout=1s", "install", "next");
     const { value } = await queries.next();
     assert.ok(value?.type === "query");
-    assert.match(
-      value.text,
-      uid === OTHER ? /"payload_bytes":10/ : /^the secret$/,
-    );
+    assert.equal(value.text, uid === OTHER ? "next" : "the secret");
+    await machine.agent.says('change="file of query install" result=refused');
   }
 });
 
@@ -317,3 +323,17 @@ Deno.test(
     assert.doesNotMatch(report, /NOTE +users/);
   },
 );
+
+Deno.test("reload -pid sends a signal if the agent refuses the user", {
+  ignore,
+}, async () => {
+  await using machine = new Machine();
+  await machine.agent.ready();
+  const text = await machine.serf(
+    OTHER,
+    "ours",
+    "reload",
+    `-pid=${machine.agent.pid}`,
+  );
+  assert.match(text, /Permission denied: .*; SIGHUP to \d+/s);
+});

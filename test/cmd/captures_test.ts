@@ -89,10 +89,7 @@ const REQUESTS: Readonly<Record<string, string>> = {
 const PAIR = "Write KEY=VALUE.\n";
 const FORMAT = "    -format takes text or json\n";
 const GIVE_TOKEN =
-  `Give a token with -rpc-auth or SERF_RPC_AUTH, such as the agent's rpc_auth.
-On its machine, you can also keep the token in ~/.config/serf/token.
-If it has a tokens_file, make one on its machine with \`serf token create NAME -allow=SCOPE\`, and then run \`serf reload -pid=PID\`.
-`;
+  "Authentication required: give a token with -rpc-auth or SERF_RPC_AUTH, or in ~/.config/serf/token\n";
 /** Our additional output on standard error, below the line of HashiCorp's Serf. */
 const ADVICE: Readonly<Record<string, string>> = {
   "bool-separate-value":

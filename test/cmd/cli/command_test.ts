@@ -44,7 +44,9 @@ Deno.test("a command that cannot reach an agent tells people how to fix it", asy
     assert.deepEqual([code, stdout], [1, seen.stdout]);
     assert.match(
       stderr,
-      stdout.includes("Authentication required") ? hint : /^$/,
+      stdout.includes("Authentication required")
+        ? /^Authentication required: give a token .*\n$/
+        : /^$/,
     );
     assert.match(stdout, /^Error .*\n$/);
   }

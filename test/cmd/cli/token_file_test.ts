@@ -67,7 +67,7 @@ Deno.test("a file without exactly one token is refused by its name", async () =>
     const path = text === undefined ? folder.at("x") : write(folder, "x", text);
     const printed = await members("one", { SERF_RPC_AUTH_FILE: path });
     assert.ok(printed.startsWith("1 ") && printed.includes(path), printed);
-    assert.doesNotMatch(printed, /two|Invalid/);
+    assert.doesNotMatch(printed, /two|Invalid|This address/);
   }
 });
 
