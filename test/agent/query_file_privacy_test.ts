@@ -86,7 +86,8 @@ Deno.test("only handlers, and programs that answer queries, get the file of a qu
     const events = new HttpClient({ address: http, token })
       .events({ types: types.join(), lastId: a.agent.journal.idOf(0) });
     for await (const { type, data } of events) {
-      if (type !== "query") continue;
+      if (!type.startsWith("query")) continue;
+      assert.equal(type, getsFile ? "query" : "query-file", what);
       assert.partialDeepStrictEqual(
         data,
         getsFile ? { payload: FILE } : SUMMARY,

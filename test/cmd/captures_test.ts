@@ -89,7 +89,7 @@ const REQUESTS: Readonly<Record<string, string>> = {
 const PAIR = "Write KEY=VALUE.\n";
 const FORMAT = "    -format takes text or json\n";
 const GIVE_TOKEN =
-  "Authentication required: give a token with -rpc-auth or SERF_RPC_AUTH, or in ~/.config/serf/token\n";
+  "Authentication required: give a token with -rpc-auth or SERF_RPC_AUTH, or on the agent's machine in ~/.config/serf/token\n";
 /** Our additional output on standard error, below the line of HashiCorp's Serf. */
 const ADVICE: Readonly<Record<string, string>> = {
   "bool-separate-value":

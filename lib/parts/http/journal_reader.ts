@@ -159,10 +159,16 @@ export function readEvents(
       if (isCurrent !== undefined && !isCurrent(event)) return;
       const isHandler = answersWith &&
         isQueryHandled(filters, event, answersWith);
-      const whole = isHandler ? journal.withPayload(record) : record;
-      if (options.needsPayload && (whole ?? record).file) return;
-      const sent = whole ?? record;
-      return eventStreamRecords.of(sent, () => toEventStreamRecord(sent));
+      const sent = isHandler && journal.withPayload(record) || record;
+      if (options.needsPayload && sent.file) return;
+      const shared = eventStreamRecords.of(
+        sent,
+        () => toEventStreamRecord(sent),
+      );
+      // Under another type, no program takes the file's digest for an empty file.
+      return answersWith && sent.file
+        ? { ...shared, event: "query-file" }
+        : shared;
     },
     gap(lost, first) {
       const to = journal.idOf(first + lost - 1);

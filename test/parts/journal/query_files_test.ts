@@ -68,12 +68,15 @@ Deno.test("a program that answers over HTTP gets a query with its file, or not a
       answersWith: ALL_PERMISSIONS,
       needsPayload,
     }).take();
-    return (records ?? []).map(({ json }) =>
-      JSON.parse(json as string).payload
+    return (records ?? []).map(({ event, json }) =>
+      event === "query" ? JSON.parse(json as string).payload : event
     );
   };
   const newest = Array(16).fill(FILE);
   assert.deepEqual(await payloads(FILE, true), newest);
-  assert.deepEqual(await payloads(FILE, false), [...Array(4), ...newest]);
+  assert.deepEqual(await payloads(FILE, false), [
+    ...Array(4).fill("query-file"),
+    ...newest,
+  ]);
   assert.deepEqual(await payloads("v1", true), Array(20).fill("v1"));
 });
