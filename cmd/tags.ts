@@ -41,7 +41,7 @@ export const command: Command = agentCommand({
       const isDraining = isYes(set.get("drain"));
       // Loaded on demand, because most tag changes do not concern a drain.
       const drain = isDraining || deleted.includes("drain")
-        ? await import("../lib/parts/drain_request.ts")
+        ? await import("../lib/parts/drains/client/drain_request.ts")
         : undefined;
       const self = deleted.length > 0 || isDraining
         ? await ownMember(client)

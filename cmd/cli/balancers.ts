@@ -7,10 +7,8 @@ import {
   shellWord,
 } from "../../lib/kit/shell_words.ts";
 import { oneLine } from "../../lib/kit/visible.ts";
-import type {
-  BalancerWait,
-  Coverage,
-} from "../../lib/parts/rollout/balancers.ts";
+import type { BalancerWait } from "../../lib/parts/drains/client/verdict.ts";
+import type { Coverage } from "../../lib/parts/drains/client/wording.ts";
 import { type Flag, listFlag } from "./flags.ts";
 
 export function ignoreBalancerFlag(): Flag<readonly string[]> {

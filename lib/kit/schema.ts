@@ -97,6 +97,11 @@ export function number(about: string): Schema<number> {
   return { json: { type: "number", description: about } };
 }
 
+/** A number that is not negative, and may have a fraction. */
+export function amount(about: string): Schema<number> {
+  return { json: { type: "number", description: about, minimum: 0 } };
+}
+
 export function flag(about: string): Schema<boolean> {
   return { json: { type: "boolean", description: about } };
 }

@@ -9,6 +9,7 @@ import type { RpcHandlersFor } from "../rpc/port/rpc_handlers.ts";
 import { checks } from "./checks/part.ts";
 import { discovery } from "./discovery/part.ts";
 import { dns } from "./dns/part.ts";
+import { drains } from "./drains/part.ts";
 import { handlers } from "./handlers/part.ts";
 import { http } from "./http/part.ts";
 import { journal } from "./journal/part.ts";
@@ -40,6 +41,7 @@ export const PARTS = {
   dns,
   // These open on demand.
   checks,
+  drains,
   keys,
   rollout,
   why,

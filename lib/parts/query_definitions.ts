@@ -21,7 +21,7 @@ import {
   FILES_TAG,
   type PushedStatus,
 } from "./pushed_files/pushed_status.ts";
-import { decodeDrainReport, type DrainReport } from "./rollout/drain.ts";
+import { decodeDrainReport, type DrainReport } from "./drains/report.ts";
 import {
   decodeAnswer,
   decodeRequest,

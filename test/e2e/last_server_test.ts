@@ -1,6 +1,6 @@
 /**
  * Each server list keeps its last working server, at sites with real load balancers and requests.
- * `test/parts/rollout/servers_test.ts` compares the rule itself with a model.
+ * `test/parts/drains/last_server_test.ts` compares the rule itself with a model.
  */
 
 import assert from "node:assert/strict";

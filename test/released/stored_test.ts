@@ -398,7 +398,8 @@ for (const release of SINCE_0_2_1) {
       log: (_, text) => assert.fail(text),
     });
     const { operator, rollout } = drain.restored;
-    assert.deepEqual([operator, rollout], [{ reason: "new disk" }, "deploy"]);
+    assert.ok(operator?.is === "ordered");
+    assert.deepEqual([operator.reason, rollout], ["new disk", "deploy"]);
     const servers = await new ServerStore({
       path: `${snapshot}.servers`,
       rules: DEFAULT_SETTINGS,

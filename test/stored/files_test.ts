@@ -72,12 +72,15 @@ Deno.test("the drain file gives back any reason and any name of a rollout", asyn
     async (reason, name) => {
       using folder = tempFolder();
       const first = await DrainFile.open(`${folder.path}/snapshot`, "a", log);
-      await first.save({ operator: { reason }, rollout: name });
+      const operator = { is: "ordered", reason, isInTagsFile: false } as const;
+      await first.save({ operator, rollout: name });
       await first.close();
       const second = await DrainFile.open(`${folder.path}/snapshot`, "a", log);
       await second.close();
-      assert.equal(second.restored.operator?.reason, reason.toWellFormed());
-      assert.equal(second.restored.rollout, name.toWellFormed());
+      assert.deepEqual(second.restored, {
+        operator: { ...operator, reason: reason.toWellFormed() },
+        rollout: name.toWellFormed(),
+      });
     },
   );
   await fc.assert(property, FEW_RUNS);

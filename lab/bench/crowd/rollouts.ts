@@ -8,6 +8,7 @@
 import { putNewest } from "../../../lib/kit/bounded_map.ts";
 import { ROLLOUT } from "../../../lib/parts/query_definitions.ts";
 import {
+  checkAnswer,
   decodeRequest,
   encodeAnswer,
   GET_NOTES,
@@ -138,7 +139,7 @@ export class FakeRollouts implements Disposable {
   /** Source: `#answer` in `lib/parts/rollout/rollout.ts`. */
   #decide(name: string, request: RolloutRequest): RolloutAnswer {
     if (request.do === "check") {
-      return { id: "", state: "unknown", plugins: "none", hasLists: false };
+      return checkAnswer({ plugins: "none", hasLists: false, balancers: 0 });
     }
     const { answer, task } = this.#machineOf(name)
       .handle(request, performance.now(), Date.now());

@@ -1,12 +1,10 @@
-/** Lets other members drain this one, and deploy to it. */
+/** Lets other members deploy to this one. */
 
 import type { Part } from "../part.ts";
-import { SETTINGS } from "./settings.ts";
 
 export const rollout = {
   stage: "agent",
   opens: "onDemand",
-  settings: SETTINGS,
-  queries: ["serf-drain", "serf-drain-note", "serf-rollout"],
+  queries: ["serf-rollout"],
   load: () => import("./rollout.ts"),
 } as const satisfies Part;

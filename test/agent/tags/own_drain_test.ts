@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import type { SettingsLayer } from "../../../lib/agent/config/table.ts";
 import type { DrainStep } from "../../../lib/agent/tags/rollout_drain.ts";
-import { drainChanges } from "../../../lib/parts/rollout/drain.ts";
+import { drainChanges } from "../../../lib/parts/drains/report.ts";
 import { serf } from "../../tools/command.ts";
 import { tempFolder } from "../../tools/folder.ts";
 import { servePort } from "../../tools/http_port.ts";

@@ -54,7 +54,6 @@ Deno.test("messages of rollouts survive the way", () => {
     state: "ok",
     text: "v42 runs",
     ms: 5,
-    plugins: "late",
     plan: PLAN,
     begunMs: 1,
     notes: { g1: "failed" },
@@ -97,7 +96,6 @@ Deno.test("anything else is no message of a rollout", () => {
     '{"do":"dance","id":"a","by":"b"}',
     '{"id":"a","state":"asleep"}',
     '{"id":"a","state":"ok","text":5}',
-    '{"id":"a","state":"ok","plugins":"asleep"}',
     '{"id":"a","state":"ok","ms":"5"}',
   ];
   for (const text of texts) {

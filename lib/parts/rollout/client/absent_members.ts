@@ -4,8 +4,8 @@
  * restarts.
  */
 
-import { shortList } from "../../../kit/visible.ts";
 import type { ViewMember } from "../../../views/member.ts";
+import { expectedMembers } from "../../drains/client/cluster.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import type { Rollout } from "./state.ts";
 import type { MemberSnapshot } from "../roles.ts";
@@ -15,13 +15,7 @@ export async function takeMemberSnapshot(
   cluster: RolloutCluster,
   where: Readonly<Record<string, string>>,
 ): Promise<MemberSnapshot> {
-  const all = await cluster.members();
-  const left = all.filter(({ status }) => status === "left")
-    .map(({ name }) => name);
-  const expected = new Set(await cluster.recentlyLeft(left));
-  const members = all.filter(({ name, status }) =>
-    status !== "left" || expected.has(name)
-  );
+  const members = await expectedMembers(cluster);
   const names = new Set(members.map(({ name }) => name));
   const matching = (await cluster.members(where)).map(({ name }) => name)
     .filter((name) => names.has(name));
@@ -57,12 +51,6 @@ export function absentNonTargets(
       status !== "alive" && !matching.has(name)
     ),
   );
-}
-
-/** The warning about the members of `absentNonTargets`. */
-export function absentBalancersText(names: readonly string[]): string {
-  return `a load balancer at ${shortList(names)} would not learn of drains, ` +
-    "because its agent is down";
 }
 
 function statusesOf(members: readonly ViewMember[]): Map<string, string> {

@@ -5,13 +5,13 @@ import { TAG_PREFIX } from "../../../selection/selection.ts";
 import { pushedNameOf } from "../../pushed_files/file_reference.ts";
 import type { RolloutAnswer, RolloutPlan } from "../messages.ts";
 import type { RolloutCluster } from "./cluster.ts";
-import { RolloutError } from "./state.ts";
+import { OperationError } from "../../../operations/error.ts";
 
 /**
  * Such a member is broken, so a rollback must repair it before it restarts a working server.
  *
  * @param answers the answers to `begin`
- * @throws {RolloutError} if a member omits a tag that the plan tests, and meets its other conditions
+ * @throws {OperationError} if a member omits a tag that the plan tests, and meets its other conditions
  */
 export async function requireSelectable(
   cluster: RolloutCluster,
@@ -28,7 +28,7 @@ export async function requireSelectable(
     if (others.length === Object.keys(where).length) continue;
     const matching = await cluster.alive(Object.fromEntries(others));
     if (!matching.includes(node)) continue;
-    throw new RolloutError(
+    throw new OperationError(
       `-where cannot test ${node}, which omits the tag ${
         omittedTags.join(", ")
       } to make room for a critical check`,

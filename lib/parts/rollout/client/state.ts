@@ -1,7 +1,7 @@
 /** The command's view of a rollout, and the rules for when it has not succeeded. */
 
-import { oneLine, shortList } from "../../../kit/visible.ts";
-import type { BalancerWait } from "../balancers.ts";
+import { shortList } from "../../../kit/visible.ts";
+import { OperationError } from "../../../operations/error.ts";
 import { ABORTED_TEXT, OVERTAKEN_TEXT } from "../state_machine.ts";
 import type {
   RolloutAnswer,
@@ -31,45 +31,21 @@ export interface Rollout {
   readonly begunMs?: number | undefined;
 }
 
-/**
- * A rollout cannot begin, or has stopped. The message is for the user. Each argument becomes
- * exactly one line, because it may contain names and texts from other members.
- */
-export class RolloutError extends Error {
-  override name = "RolloutError";
-
-  constructor(...lines: readonly string[]) {
-    super(lines.map(oneLine).join("\n"));
-  }
-}
-
-/** The rollout has stopped, because its next step would leave no server. `-force` overrides it. */
-export class LastServerError extends RolloutError {
-  override name = "LastServerError";
-}
-
-/** A load balancer has not confirmed a drain, or its end. */
-export class BalancerError extends RolloutError {
-  constructor(message: string, readonly wait: BalancerWait) {
-    super(message);
-  }
-}
-
 /** No deployed member has shown that the release works. `-force` overrides it. */
-export class UnverifiedError extends RolloutError {}
+export class UnverifiedError extends OperationError {}
 
 /** The rollout was ended on purpose: with `-abort`, or a staged push by a plain one. */
-export class AbortedError extends RolloutError {}
+export class AbortedError extends OperationError {}
 
 /** Another rollout has run at a member. Unlike after an abort, the others may still have the lease. */
-export class OvertakenError extends RolloutError {}
+export class OvertakenError extends OperationError {}
 
 /** Converts a member's refusal of a request that needs the lease. */
-export function refusalError(node: string, refused: string): RolloutError {
+export function refusalError(node: string, refused: string): OperationError {
   const text = `${node}: ${refused}`;
   if (refused === ABORTED_TEXT) return new AbortedError(text);
   if (refused.startsWith(OVERTAKEN_TEXT)) return new OvertakenError(text);
-  return new RolloutError(text);
+  return new OperationError(text);
 }
 
 /** Formats statuses as `web3 (failed), web4 (left)`. */

@@ -14,10 +14,10 @@ import type { RolloutCluster } from "./cluster.ts";
 import {
   type MemberReport,
   type Rollout,
-  RolloutError,
   UNVERIFIED,
   unverifiedMembers,
 } from "./state.ts";
+import { OperationError } from "../../../operations/error.ts";
 
 /** A member that sends only acks in this many rounds is assumed to run HashiCorp's agent. */
 const ROUNDS = 3;
@@ -46,7 +46,7 @@ export interface FoundRollout {
 /**
  * Finds the newest rollout with a name, or with any name if `name` is empty.
  *
- * @throws {RolloutError} if no member remembers one
+ * @throws {OperationError} if no member remembers one
  */
 export async function findRollout(
   cluster: RolloutCluster,
@@ -63,7 +63,7 @@ export async function findRollout(
     .sort(byTime).at(-1);
   if (newest?.plan === undefined) {
     const what = name === "" ? "a rollout" : `a rollout of ${name}`;
-    throw new RolloutError(`No member remembers ${what}`);
+    throw new OperationError(`No member remembers ${what}`);
   }
   return { id: newest.id, plan: newest.plan, begunMs: newest.begunMs, answers };
 }
@@ -139,7 +139,7 @@ export function goneCount(
  * Sends a request to all live members, and repeats it while some have not answered.
  *
  * @param needed the members that must at least send an ack
- * @throws {RolloutError} if one of them has not within `REACH_MS`
+ * @throws {OperationError} if one of them has not within `REACH_MS`
  */
 export async function queryAllMembers(
   cluster: RolloutCluster,
@@ -165,7 +165,7 @@ export async function queryAllMembers(
     unreached = needed.filter((node) => !acks.has(node) && !answers.has(node));
   }
   if (unreached.length === 0) return answers;
-  throw new RolloutError(`No answer from ${unreached.join(", ")}`);
+  throw new OperationError(`No answer from ${unreached.join(", ")}`);
 }
 
 /** The space for names in a message that also has their states, bytes. */
@@ -223,7 +223,7 @@ export function notedReport(state: RolloutMemberState): MemberReport {
  * Ends the rollouts with a name on all members, whichever command runs them.
  *
  * @returns the states of the members that took part.
- * @throws {RolloutError} if a live member cannot be reached
+ * @throws {OperationError} if a live member cannot be reached
  */
 export async function abortRollouts(
   cluster: RolloutCluster,

@@ -2,8 +2,11 @@ import assert from "node:assert/strict";
 import { HttpClient } from "../../../../lib/api/http_client.ts";
 import type { AnyCall } from "../../../../lib/parts/http/endpoint.ts";
 import { changeDrain } from "../../../../lib/parts/http/member_actions.ts";
-import { BALANCERS_MS } from "../../../../lib/parts/rollout/balancers.ts";
-import { encodeMessage } from "../../../../lib/parts/rollout/messages.ts";
+import { BALANCERS_MS } from "../../../../lib/parts/drains/client/verdict.ts";
+import {
+  checkAnswer,
+  encodeMessage,
+} from "../../../../lib/parts/rollout/messages.ts";
 import { TestAgent } from "../../../agent/test_agent.ts";
 import { FakeTarget, member } from "../../../tools/fake_agent.ts";
 import { HeldTime } from "../../../tools/held_time.ts";
@@ -40,7 +43,9 @@ Deno.test("the offers name the missing scopes, and only those who may act cause 
 
 /** Answers the queries for load balancers as agents without plug-ins do. */
 const onQuery: FakeTarget["onQuery"] = ({ filterNodes }, listener) => {
-  const payload = encodeMessage({ id: "", state: "ok", plugins: "none" });
+  const payload = encodeMessage(
+    checkAnswer({ plugins: "none", hasLists: false, balancers: 0 }),
+  );
   for (const from of filterNodes) {
     listener.onReply({ kind: "response", from, payload });
   }
@@ -127,7 +132,9 @@ Deno.test("a drain fails if a load balancer does not apply it", async () => {
       return Promise.resolve();
     },
     onQuery(_, listener) {
-      const payload = encodeMessage({ id: "", state: "ok", plugins: "late" });
+      const payload = encodeMessage(
+        checkAnswer({ plugins: "late", hasLists: true, balancers: 0 }),
+      );
       if (target.memberList[0]?.tags.has("drain")) time.pass(BALANCERS_MS);
       listener.onReply({ kind: "response", from: "n1", payload });
     },

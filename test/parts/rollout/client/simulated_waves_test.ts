@@ -7,18 +7,15 @@ import { RolloutCoordinator } from "../../../../lib/parts/rollout/client/coordin
 import {
   hasEnded,
   type Rollout,
-  RolloutError,
 } from "../../../../lib/parts/rollout/client/state.ts";
+import { OperationError } from "../../../../lib/operations/error.ts";
 import {
   abortRollouts,
   findRollout,
   readRollout,
 } from "../../../../lib/parts/rollout/client/stored_state.ts";
-import type {
-  RolloutAnswer,
-  RolloutPlan,
-} from "../../../../lib/parts/rollout/messages.ts";
-import { FakeCluster, IDLE } from "./fake_cluster.ts";
+import type { RolloutPlan } from "../../../../lib/parts/rollout/messages.ts";
+import { type AnswerChanges, FakeCluster, IDLE } from "./fake_cluster.ts";
 
 const PLAN: RolloutPlan = {
   name: "deploy",
@@ -74,7 +71,7 @@ const interrupt: Action = (_, command) => command.interrupt();
 const works = (ms = Infinity): Action => ({ members, worksMs }) =>
   members.forEach((_, name) => worksMs.set(name, ms));
 /** Changes the answers to the requests whose JSON contains a text; `null` loses them. */
-const says = (name: string, to: string, what: Partial<RolloutAnswer> | null) =>
+const says = (name: string, to: string, what: AnswerChanges | null) =>
   set(name, { says: (asked) => JSON.stringify(asked).includes(to) && what });
 const down = (...names: string[]): Action => ({ balancers }) =>
   balancers.forEach((balancer) => balancer.down = names);
@@ -416,7 +413,7 @@ async function play(given: Case): Promise<[FakeCluster, string, string]> {
           plan.name === PUSH.name ? happen("pushed", steps) : undefined,
         ),
     ).catch((error) => {
-      if (!(error instanceof RolloutError)) throw error;
+      if (!(error instanceof OperationError)) throw error;
       said.push(error.message);
     });
     const end = Promise.race([work, killed.promise]);

@@ -1,11 +1,4 @@
-/**
- * How one member asks another one to drain itself (`serf drain NODE`).
- *
- * The command sends a query to that member alone. If `allow_drain` is set, the member's agent sets
- * or deletes its own `drain` tag (`rollout.ts`). The setting is off by default, because any program
- * that may send queries could drain the member. A second query delivers the reason for the drain,
- * and asks whether the drain will survive a restart.
- */
+/** What a member answers about its own drain, and the changes of its tags that begin and end one. */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";

@@ -7,6 +7,7 @@
  */
 
 import type { RpcClient } from "../../../api/rpc_client.ts";
+import { OperationError } from "../../../operations/error.ts";
 import { pollUntilClear } from "../../../operations/polling.ts";
 import { oneLine } from "../../../kit/visible.ts";
 import { healthOf, roleOfMember, viewMemberOf } from "../../../views/member.ts";
@@ -18,23 +19,28 @@ import {
   drainStorageOf,
   lastServerWarning,
   setDrain,
-} from "../../drain_request.ts";
+} from "./drain_request.ts";
 import { DRAIN } from "../../query_definitions.ts";
+import { Balancers } from "./balancers.ts";
+import { DrainCluster, expectedMembers } from "./cluster.ts";
 import {
-  absentBalancersText,
-  absentNonTargets,
-  takeMemberSnapshot,
-} from "./absent_members.ts";
-import { absenceText, Balancers, type BalancerWait } from "../balancers.ts";
-import { pollBalancers, waitedText } from "./balancer_polling.ts";
-import { ClientCluster, type RolloutCluster } from "./cluster.ts";
-import { groupThatNeeds, listText, otherServerMs } from "../last_server.ts";
-import { BalancerError, LastServerError, RolloutError } from "./state.ts";
+  groupThatNeeds,
+  LastServerError,
+  listText,
+  otherServerMs,
+} from "./group_in_need.ts";
+import {
+  BalancerError,
+  type BalancerWait,
+  pollBalancers,
+  waitedText,
+} from "./verdict.ts";
+import { absenceText, unconfirmedText } from "./wording.ts";
 
-export { BalancerError, LastServerError, RolloutError };
+export { BalancerError, LastServerError, OperationError };
 
 /** The member's agent cannot store its drain, so a restart would give it traffic again. */
-export class TemporaryDrainError extends RolloutError {
+export class TemporaryDrainError extends OperationError {
   /** @param storage as in `DrainReport` */
   constructor(message: string, readonly storage: string) {
     super(message);
@@ -120,7 +126,7 @@ function temporaryText(node: string, storage: string): string {
  *   only if it was before, or if the agent has a drain file and could not write it
  * @throws {BalancerError} if a load balancer does not confirm. The change stays, because the other
  *   load balancers should follow it, and the caller may stop the server anyway
- * @throws {RolloutError} if somebody has undone the drain
+ * @throws {OperationError} if somebody has undone the drain
  * @throws {DrainError} if another member refuses or does not answer
  */
 export async function drainAndWait(
@@ -179,10 +185,10 @@ export async function drainAndWait(
       (isDraining ? undefined : await criticalWait(cluster, node));
     if (!await lacksDrain()) hasArrived = true;
     else if (hasArrived) {
-      throw new RolloutError(
+      throw new OperationError(
         `The drain of ${node} has ended while the command waited, so it may get traffic`,
       );
-    } else wait = { text: "this agent has not seen the drain yet" };
+    } else wait = { is: "wait", text: "this agent has not seen the drain yet" };
     const group = await checks.groupInNeedAfterDrain();
     if (wait !== undefined) onWait(wait.text);
     if (group === undefined) return wait;
@@ -190,7 +196,7 @@ export async function drainAndWait(
     throw refusal(group);
   });
   if (!hasArrived) {
-    throw new RolloutError(
+    throw new OperationError(
       `${node} has accepted the drain, but this agent does not see it. Somebody may have undone it`,
     );
   }
@@ -218,7 +224,7 @@ export async function drainAndWait(
 }
 
 interface DrainChecks {
-  readonly cluster: RolloutCluster;
+  readonly cluster: DrainCluster;
   readonly balancers: Balancers;
   /** Names the group whose last available server the member is; see `groupThatNeeds`. */
   groupInNeed(reserves?: boolean): Promise<string | undefined>;
@@ -235,8 +241,7 @@ async function beginChecks(
   protectsLast: boolean,
   ignored?: readonly string[],
 ): Promise<DrainChecks> {
-  // A drain only lists members and asks them. The other methods of the cluster are for rollouts.
-  const cluster = new ClientCluster(client as RpcClient, DRAIN.name);
+  const cluster = new DrainCluster(client as RpcClient, DRAIN.name);
   const warnings: string[] = [];
   const balancers = new Balancers(cluster, {
     isAwaited: (agent) => agent !== node,
@@ -275,32 +280,29 @@ async function beginChecks(
         .unconfirmed(await absentOutside(cluster, role), isDraining);
       return absent.length === 0
         ? warnings
-        : [...warnings, oneLine(absentBalancersText(absent))];
+        : [...warnings, oneLine(unconfirmedText(absent))];
     },
   };
 }
 
 /** Says why a member is critical. While no server is healthy, load balancers use it all the same. */
 async function criticalWait(
-  cluster: RolloutCluster,
+  cluster: DrainCluster,
   node: string,
 ): Promise<BalancerWait | undefined> {
   const member = (await cluster.members()).find(({ name }) => name === node);
   const health = member && healthOf(member);
   return health?.state === "critical"
-    ? { text: `it is critical: ${health.checks.join(", ")}` }
+    ? { is: "wait", text: `it is critical: ${health.checks.join(", ")}` }
     : undefined;
 }
 
 /** The absent members that do not have this role. Each of them may run a load balancer. */
 async function absentOutside(
-  cluster: RolloutCluster,
+  cluster: DrainCluster,
   role: string,
 ): Promise<string[]> {
-  const { members } = await takeMemberSnapshot(cluster, {});
-  const peers = members.filter((each) =>
-    role !== "" && roleOfMember(each) === role
-  );
-  const matching = new Set(peers.map(({ name }) => name));
-  return [...absentNonTargets({ members, matching }).keys()];
+  return (await expectedMembers(cluster)).filter((each) =>
+    each.status !== "alive" && (role === "" || roleOfMember(each) !== role)
+  ).map(({ name }) => name).sort();
 }

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Random } from "../../../lib/kit/random.ts";
-import { neededInLists } from "../../../lib/parts/rollout/servers.ts";
+import { lastServerOf } from "../../../lib/parts/drains/last_server.ts";
 import { viewMember } from "../../tools/fake_agent.ts";
 
 const NAMES = ["w1", "w2", "w3", "w4"];
@@ -67,7 +67,15 @@ Deno.test("a drain is refused exactly if it takes the last server of a list", ()
         members: [...selected].map(memberOf),
         isWorking: ({ name }: { name: string }) => !down.has(name),
       }));
-      const needed = neededInLists(lists, [...downAnywhere], wave, isAfter);
+      const needed = lastServerOf(
+        {
+          lists,
+          down: [...downAnywhere],
+          agreements: new Map(),
+          reserved: new Set(),
+        },
+        { nodes: [...wave], isDraining: isAfter },
+      );
       assert.equal(needed !== undefined, isHarmful, `seed ${seed}`);
       assert.ok(!needed || wave.has(needed.node), `seed ${seed}`);
     }

@@ -1,11 +1,12 @@
-/**
- * Tells whether a drain would take the last available server of a role, or of a plug-in's list. It
- * applies the rules of a rollout's waves to one member, for `serf drain` and the dashboard.
- */
+/** Names the role, or the list of a plug-in, whose last server a drain would take. */
 
-import { roleOfMember, type ViewMember } from "../../views/member.ts";
-import type { Balancers, NeededServer } from "./balancers.ts";
-import { Roles } from "./roles.ts";
+import { OperationError } from "../../../operations/error.ts";
+import { roleOfMember, type ViewMember } from "../../../views/member.ts";
+import { isLastOfRole, type NeededServer } from "../last_server.ts";
+import type { Balancers } from "./balancers.ts";
+
+/** The next step of a drain or a rollout would leave no server. `-force` overrides it. */
+export class LastServerError extends OperationError {}
 
 /** How long a drain waits for another server before it is refused, ms. An agent may be restarting. */
 export const OTHER_SERVER_MS = 10_000;
@@ -27,33 +28,24 @@ export function otherServerMs({ risingMs }: Balancers): number {
  */
 export async function groupThatNeeds(
   node: string,
-  listed: readonly ViewMember[],
+  members: readonly ViewMember[],
   balancers?: Balancers,
   wasDown = false,
   reserves = false,
 ): Promise<string | undefined> {
-  const members = listed.map((each) =>
-    each.name === node
-      ? { ...each, service: { ...each.service, isDraining: false } }
-      : each
-  );
-  const roles = new Roles({ members, matching: new Set() });
-  const down = balancers?.down ?? new Set<string>();
-  const { last } = roles.nextWave([node], { size: 1, mayTakeLast: true, down });
-  const role = roles.roleOf(node);
-  // While no server is healthy, the live servers with critical checks get the traffic.
-  const live = members.filter((each) =>
-    roleOfMember(each) === role && each.status === "alive" &&
-    !each.service.isDraining && each.service.weight !== 0
-  );
-  const isOnlyLive = role !== "" && live.length === 1 && live[0]?.name === node;
-  if ((last.length > 0 || isOnlyLive) && !wasDown) return roleText(role);
+  const member = members.find(({ name }) => name === node);
+  const down = balancers?.down ?? new Set();
+  if (member && !wasDown && isLastOfRole(member, members, down)) {
+    return roleText(roleOfMember(member));
+  }
   const needed = await balancers?.neededServer([node], true, reserves);
   return needed && listText(needed);
 }
 
 /** Names a plug-in's list, to follow the word "server" in a message. */
-export function listText({ plugin, agent }: NeededServer): string {
+export function listText(
+  { plugin, agent }: NeededServer & { readonly agent: string },
+): string {
   return ` of plug-in ${plugin} at ${agent}`;
 }
 

@@ -1,32 +1,33 @@
 /**
  * Takes a member out of the load balancers, or puts it back. `serf drain` and the dashboard share
- * this code, and so its warnings. `lib/parts/rollout/drain.ts` describes the queries.
+ * this code, and so its warnings. `drained_member.ts` is the side that answers.
  */
 
-import { suggestionFor } from "../kit/nearest.ts";
-import type { RpcStats } from "../rpc/protocol.ts";
-import type { RpcTagChanges } from "../rpc/requests.ts";
-import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
-import { oneLine } from "../kit/visible.ts";
+import { suggestionFor } from "../../../kit/nearest.ts";
+import type { RpcStats } from "../../../rpc/protocol.ts";
+import type { RpcTagChanges } from "../../../rpc/requests.ts";
+import { DRAIN_REASON_TAG } from "../../../kit/drain_tags.ts";
+import { oneLine } from "../../../kit/visible.ts";
 import {
   type ListedMember,
   type ViewMember,
   viewMemberOf,
-} from "../views/member.ts";
-import { queryMembers, type QuerySender } from "./query_members.ts";
-import { DRAIN, DRAIN_REASON_QUERY, ROLLOUT } from "./query_definitions.ts";
+} from "../../../views/member.ts";
+import { queryMembers, type QuerySender } from "../../query_members.ts";
+import { DRAIN, DRAIN_REASON_QUERY, ROLLOUT } from "../../query_definitions.ts";
 import {
   DRAIN_DONE,
   DRAIN_NOT_ALLOWED,
   drainChanges,
   type DrainReport,
   drainReportOf,
-} from "./rollout/drain.ts";
-import { Balancers, type Coverage } from "./rollout/balancers.ts";
-import { listsText } from "./rollout/coverage_text.ts";
-import { groupThatNeeds } from "./rollout/last_server.ts";
+} from "../report.ts";
+import { Balancers } from "./balancers.ts";
+import { aliveIn } from "./cluster.ts";
+import { type Coverage, listsText } from "./wording.ts";
+import { groupThatNeeds } from "./group_in_need.ts";
 
-export { uncoveredNotes } from "./rollout/coverage_text.ts";
+export { uncoveredNotes } from "./wording.ts";
 
 /** Timeout for the answer of another member, which first broadcasts its new tags, ms. */
 export const DRAIN_MS_MAX = 10_000;
@@ -266,8 +267,6 @@ async function groupThatLoses(
   if (member === undefined || member.service.isDraining) return undefined;
   const byTags = await groupThatNeeds(node, members);
   if (byTags !== undefined || !asksBalancers) return byTags;
-  const alive = members.filter(({ status }) => status === "alive")
-    .map(({ name }) => name);
   const balancers = new Balancers(
     {
       members: () => Promise.resolve(members),
@@ -283,7 +282,7 @@ async function groupThatLoses(
     { isAwaited: () => false },
   );
   try {
-    await balancers.refreshDown(alive);
+    await balancers.refreshDown(aliveIn(members));
     return await groupThatNeeds(node, members, balancers);
   } catch {
     // A token that may drain its own agent need not allow queries.

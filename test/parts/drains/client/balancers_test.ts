@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import type { BalancerQueries } from "../../../lib/parts/rollout/absent_balancers.ts";
-import { Balancers } from "../../../lib/parts/rollout/balancers.ts";
-import { pollBalancers } from "../../../lib/parts/rollout/client/balancer_polling.ts";
-import { otherServerMs } from "../../../lib/parts/rollout/last_server.ts";
-import type { RolloutAnswer } from "../../../lib/parts/rollout/messages.ts";
+import type { BalancerQueries } from "../../../../lib/parts/drains/client/cluster.ts";
+import { Balancers } from "../../../../lib/parts/drains/client/balancers.ts";
+import { pollBalancers } from "../../../../lib/parts/drains/client/verdict.ts";
+import { otherServerMs } from "../../../../lib/parts/drains/client/group_in_need.ts";
+import type { Progress } from "../../../../lib/parts/drains/questions.ts";
 
-function hasDown(server: string): RolloutAnswer {
-  return { id: "", state: "unknown", plugins: "ready", down: [server] };
+function hasDown(server: string): Progress {
+  return { hasLists: true, balancers: 1, plugins: "ready", down: [server] };
 }
 
 function listing(
@@ -58,8 +58,8 @@ Deno.test("an agent that has ever answered is not taken for HashiCorp's", async 
 });
 
 Deno.test("a load balancer that cannot follow ends the wait at once, even if another is late", async () => {
-  const late = { id: "", state: "unknown", plugins: "late" } as const;
-  const answers = new Map<string, RolloutAnswer>([
+  const late = { hasLists: true, balancers: 1, plugins: "late" } as const;
+  const answers = new Map<string, Progress>([
     ["lb1", { ...late, isStuck: true, text: "line 7 lists it" }],
     ["lb2", late],
   ]);
@@ -89,7 +89,7 @@ for (
 ) {
   Deno.test(`commands outwait a server that needs ${riseMs} ms to come up, up to a limit`, async () => {
     const checkTimes = { staleMs: 0, riseMs };
-    const answers = new Map<string, RolloutAnswer>([
+    const answers = new Map<string, Progress>([
       ["lb", { ...hasDown("w1"), plugins: "late", checkTimes }],
     ]);
     const balancers = new Balancers(
@@ -113,3 +113,15 @@ for (
     assert.equal(otherServerMs(balancers), 10_000);
   });
 }
+
+Deno.test("an answer of another form confirms nothing", async () => {
+  const answers = new Map([["lb", { ...hasDown("w1"), plugins: "asleep" }]]);
+  const check = new Balancers(
+    {
+      ...listing(() => ["lb"]),
+      ask: () => Promise.resolve({ acks: new Set(["lb"]), answers }),
+    },
+    { isAwaited: () => true },
+  ).check(true);
+  assert.equal((await check(["w2"]))?.text, "lb does not answer");
+});

@@ -1,7 +1,7 @@
 /** After a drain, each list judges a member by its state when the list agreed to that drain. */
 
 import assert from "node:assert/strict";
-import { AgreedDrains } from "../../../lib/parts/rollout/agreed_drains.ts";
+import { AgreedDrains } from "../../../lib/parts/drains/agreed_drains.ts";
 import { viewMember } from "../../tools/fake_agent.ts";
 
 const NAMES = ["w1", "w2", "w3"];

@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
-import { type DrainClient, setDrain } from "../../lib/parts/drain_request.ts";
+import {
+  type DrainClient,
+  setDrain,
+} from "../../../../lib/parts/drains/client/drain_request.ts";
 
 Deno.test("setDrain() recognizes an agent that only acknowledges, as HashiCorp's does", async () => {
   async function* replies() {

@@ -1,4 +1,4 @@
-/** The settings for drains and rollouts. */
+/** The settings for drains. */
 
 import type { ValuesOf } from "../../kit/setting.ts";
 import type { Part } from "../part.ts";
@@ -12,4 +12,4 @@ export const SETTINGS = {
   },
 } satisfies Part["settings"];
 
-export type RolloutSettings = ValuesOf<typeof SETTINGS>;
+export type DrainSettings = ValuesOf<typeof SETTINGS>;

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
-import { Balancers } from "../../../lib/parts/rollout/balancers.ts";
-import { groupThatNeeds } from "../../../lib/parts/rollout/last_server.ts";
-import type { RolloutAnswer } from "../../../lib/parts/rollout/messages.ts";
-import { viewMember } from "../../tools/fake_agent.ts";
+import { Balancers } from "../../../../lib/parts/drains/client/balancers.ts";
+import { groupThatNeeds } from "../../../../lib/parts/drains/client/group_in_need.ts";
+import type {
+  Needed,
+  Progress,
+} from "../../../../lib/parts/drains/questions.ts";
+import { viewMember } from "../../../tools/fake_agent.ts";
 
 const WEB = { role: "web", port: "80" };
 
@@ -13,9 +16,14 @@ const WEB = { role: "web", port: "80" };
  */
 async function balancersWith(
   down: string[],
-  afterDrain: Partial<RolloutAnswer> = {},
+  afterDrain: Partial<Needed & Progress> = {},
 ): Promise<Balancers> {
-  const answer = { id: "", state: "unknown", plugins: "ready", down } as const;
+  const answer = {
+    hasLists: true,
+    balancers: 1,
+    plugins: "ready",
+    down,
+  } as const;
   const balancers = new Balancers(
     {
       members: () => Promise.resolve([{ name: "lb", status: "alive" }]),

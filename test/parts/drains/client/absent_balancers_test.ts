@@ -5,7 +5,7 @@ import {
   testVirtual,
   type VirtualCluster,
   type VirtualMember,
-} from "../../tools/virtual/cluster.ts";
+} from "../../../tools/virtual/cluster.ts";
 
 const WEB = {
   allow_drain: true,

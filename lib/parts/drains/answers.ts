@@ -1,8 +1,4 @@
-/**
- * An agent's answers to the request `check`: whether its plug-ins have followed the drain of other
- * members, whether their lists can spare those members, what their own checks find, and which absent members have a load
- * balancer. `balancers.ts` is the side that asks.
- */
+/** An agent's answers to the questions of `questions.ts`, from its plug-ins and its member list. */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { groupsOf } from "../../kit/name_groups.ts";
@@ -12,9 +8,14 @@ import { recentlyLeft } from "../../serf/query/target_members.ts";
 import { monotonicMs } from "../../system/clock.ts";
 import type { AgentPlugins, DrainVerdict } from "../plugins/agent_plugins.ts";
 import { AgreedDrains } from "./agreed_drains.ts";
-import type { RolloutAnswer, RolloutRequest } from "./messages.ts";
-import { emptiedListWarning } from "./servers.ts";
-import { TEXT_MAX } from "./state_machine.ts";
+import { emptiedListWarning } from "./last_server.ts";
+import type {
+  CheckAnswer,
+  CheckRequest,
+  Checks,
+  Marks,
+  Progress,
+} from "./questions.ts";
 
 /** The space in an answer for all of its lists of names, bytes. */
 const NAMES_BYTES_MAX = 500;
@@ -24,9 +25,8 @@ const LIST_BYTES_MAX = 130;
 const LIST_NAME_MAX = 60;
 /** The longest text of an obstacle, characters. */
 const OBSTACLE_MAX = 500;
-
-type CheckRequest = Extract<RolloutRequest, { do: "check" }>;
-type Fields = Partial<RolloutAnswer>;
+/** The longest other text, characters. */
+const TEXT_MAX = 200;
 
 export interface AnsweringAgent {
   readonly engine: Pick<SerfView, "awaySince" | "member" | "metMember">;
@@ -48,41 +48,45 @@ export class CheckAnswers {
   async answer(
     agent: AnsweringAgent,
     request: CheckRequest,
-  ): Promise<RolloutAnswer> {
-    const { plugins } = agent;
-    const { balancerCount } = plugins;
-    const { nodes, isDraining, asks, asksMarks } = request;
-    if (request.asksChecks) return checksAnswer(agent, nodes);
+  ): Promise<CheckAnswer> {
+    const { nodes, isDraining, asks } = request;
+    if (request.asksChecks) return checksOf(agent, nodes);
+    if (request.asksMarks) return marksOf(agent, nodes);
     const names = new Set(nodes);
-    const verdict = await plugins.drainVerdict(names, isDraining);
-    const progress = progressOf(agent, verdict);
+    if (asks === "away") {
+      return { away: awayAt(agent, "left").filter((name) => names.has(name)) };
+    }
+    // This also lets the lists catch up with the members.
+    const verdict = await agent.plugins.drainVerdict(names, isDraining);
+    if (asks !== "needed") return this.#progress(agent, request, verdict);
+    const needed = this.#agreed.needed(agent.plugins, request, monotonicMs());
+    return needed === undefined ? {} : { needed };
+  }
+
+  #progress(
+    agent: AnsweringAgent,
+    request: CheckRequest,
+    verdict: DrainVerdict,
+  ): Progress {
+    const { plugins } = agent;
+    const { nodes, isDraining } = request;
     const checked = plugins.balancerChecks().size;
-    const answer: RolloutAnswer = {
-      id: "",
-      state: "unknown",
-      ...progress,
-      hasLists: balancerCount > 0 || plugins.lists().length > 0,
-      balancers: balancerCount,
+    const progress: Progress = {
+      ...stateOf(agent, verdict),
+      hasLists: plugins.balancerCount > 0 || plugins.lists().length > 0,
+      balancers: plugins.balancerCount,
       ...(checked > 0 && { checked }),
     };
-    // These requests leave no space for further names.
-    if (asksMarks) return { ...answer, ...marksOf(agent, nodes) };
-    if (asks === "away") {
-      const away = awayAt(agent, "left").filter((name) => names.has(name));
-      return { ...answer, away };
-    }
-    if (asks === "needed") {
-      const needed = this.#agreed.needed(plugins, request, monotonicMs());
-      return withDown(agent, { ...answer, ...(needed && { needed }) });
-    }
     const isReady = progress.plugins === "ready";
     if (!isDraining) this.#agreed.forget(nodes);
     else if (isReady) this.#agreed.noteApplied(nodes);
-    if (progress.isStuck) return answer;
-    const checkTimes = isDraining ? undefined : plugins.checkTimes(names);
+    if (progress.isStuck) return progress;
+    const checkTimes = isDraining
+      ? undefined
+      : plugins.checkTimes(new Set(nodes));
     const [absent] = groupsOf(absentBalancers(agent), LIST_BYTES_MAX);
     return withDown(agent, {
-      ...answer,
+      ...progress,
       ...(isReady && nodes.length > 0 && confirmation(agent, request, verdict)),
       ...(absent && { absent }),
       ...(checkTimes && { checkTimes }),
@@ -91,10 +95,10 @@ export class CheckAnswers {
 }
 
 /** Says what the load balancers' own checks have found about these members. */
-function checksAnswer(
+function checksOf(
   { plugins }: AnsweringAgent,
   nodes: readonly string[],
-): RolloutAnswer {
+): Checks {
   const checks = plugins.balancerChecks();
   const passing = nodes.filter((node) => checks.get(node)?.passes);
   const { failing = [], unsure = [] } = Object.groupBy(
@@ -105,18 +109,16 @@ function checksAnswer(
   const passesAny = checks.values().some(({ isDown }) => !isDown);
   const checkTimes = plugins.checkTimes(new Set(nodes));
   return {
-    id: "",
-    state: "unknown",
     ownChecks: { passing, failing, unsure, passesAny },
     ...(checkTimes && { checkTimes }),
     ...(text !== undefined && { text: cutText(text, TEXT_MAX) }),
   };
 }
 
-function progressOf(
+function stateOf(
   { plugins }: AnsweringAgent,
   { lag, obstacle }: DrainVerdict,
-): Fields {
+): Pick<Progress, "plugins" | "text" | "isStuck"> {
   if (!plugins.areLoaded) {
     // Plug-ins start after the join, and their load balancers have the old lists until then.
     return plugins.balancerCount === 0
@@ -137,7 +139,7 @@ function confirmation(
   agent: AnsweringAgent,
   { nodes, isDraining }: CheckRequest,
   verdict: DrainVerdict,
-): Fields {
+): Pick<Progress, "lists" | "unmanaged" | "text"> {
   const lists = fewNames(verdict.lists.map(({ name }) => name));
   if (!isDraining) return { lists };
   const left = new Set(awayAt(agent, "left"));
@@ -164,8 +166,8 @@ function fewNames(all: readonly string[]): string[] {
 /** Adds the members that a load balancer has marked down, as far as the answer has space. */
 function withDown(
   { plugins }: AnsweringAgent,
-  answer: RolloutAnswer,
-): RolloutAnswer {
+  answer: Progress,
+): Progress {
   const { lists, unmanaged, absent, checkTimes } = answer;
   const usedBytes =
     utf8Bytes(JSON.stringify([lists, unmanaged, absent, checkTimes])).length;
@@ -174,7 +176,7 @@ function withDown(
 }
 
 /** Says what these members have announced about their plug-ins, if this agent knows it. */
-function marksOf(agent: AnsweringAgent, nodes: readonly string[]): Fields {
+function marksOf(agent: AnsweringAgent, nodes: readonly string[]): Marks {
   const { engine } = agent;
   const expected = new Set(awayAt(agent, "left"));
   const { gone = [], others = [] } = Object.groupBy(
