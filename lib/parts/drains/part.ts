@@ -6,7 +6,7 @@
  *     the command (client/)              the member               each load balancer's agent
  *     ─────────────────────              ──────────               ──────────────────────────
  *     1 who has server lists? ────────────── askProgress ───────▶ answers.ts
- *       balancers.ts
+ *       balancers.ts: refreshDown
  *     2 is it the last server? ───────────── askNeeded ─────────▶ last_server.ts decides;
  *       group_in_need.ts                                          agreed_drains.ts reserves it
  *     3 drain ─── serf-drain ──────────▶ drained_member.ts
@@ -15,9 +15,11 @@
  *     4 has it been applied? ─────────────── askProgress ───────▶ answers.ts asks each plug-in
  *       verdict.ts: pass, wait or fail ◀─────────────────────────  (plugins/kinds/…/drain_verdict.ts)
  *
- * `client/drain_wait.ts` takes these steps in order, and repeats step 2 during step 4. A plain drain
+ * `cmd/drain.ts` calls `drainAndWait` in `client/drain_wait.ts`, which takes these steps in order, and
+ * repeats step 2 during step 4. In step 2, the command itself judges the member's role. A plain drain
  * takes step 3, and then only warns. A rollout drains by its own request in step 3
- * (`lib/parts/rollout/client/traffic.ts`). `questions.ts` defines the questions.
+ * (`lib/parts/rollout/client/traffic.ts`). `questions.ts` defines the questions. They travel in the
+ * query of rollouts, so `lib/parts/rollout/rollout.ts` passes them to `answers.ts`.
  */
 
 import type { Part } from "../part.ts";
