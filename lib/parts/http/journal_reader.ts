@@ -42,10 +42,12 @@ export function toLogStreamRecord(
 /** The converted events of `/v1/events`, which all readers share. */
 const eventStreamRecords = new WeakMemo<JournalRecord, StreamRecord>();
 
-function toEventStreamRecord({ json }: JournalRecord): StreamRecord {
+function toEventStreamRecord({ json, file }: JournalRecord): StreamRecord {
   // Cut the text instead of parsing it, because an event may list thousands of members.
   const [head = "", id = "", at, event = ""] = HEAD.exec(json) ?? [];
   const data = `{${at}${json.slice(head.length, -1)}`;
+  // Under another type, no program takes the file's digest for an empty file.
+  if (file) return { event: "query-file", id, json: `${data}}` };
   // A query keeps its id, which a client needs to answer it.
   return {
     event,
@@ -161,14 +163,7 @@ export function readEvents(
         isQueryHandled(filters, event, answersWith);
       const sent = isHandler && journal.withPayload(record) || record;
       if (options.needsPayload && sent.file) return;
-      const shared = eventStreamRecords.of(
-        sent,
-        () => toEventStreamRecord(sent),
-      );
-      // Under another type, no program takes the file's digest for an empty file.
-      return answersWith && sent.file
-        ? { ...shared, event: "query-file" }
-        : shared;
+      return eventStreamRecords.of(sent, () => toEventStreamRecord(sent));
     },
     gap(lost, first) {
       const to = journal.idOf(first + lost - 1);

@@ -80,3 +80,14 @@ Deno.test("a program that answers over HTTP gets a query with its file, or not a
   ]);
   assert.deepEqual(await payloads("v1", true), Array(20).fill("v1"));
 });
+
+Deno.test("a client that asks for recent events gets no query without its file", async () => {
+  const agent = { journal: journalOf([FILE]) } as unknown as HttpPortAgent;
+  const records = await readEvents(agent, {
+    filters: [{ type: "query", name: "" }],
+    lastId: undefined,
+    recent: 10,
+    answersWith: undefined,
+  }).take();
+  assert.deepEqual(records?.map(({ event }) => event), ["query-file"]);
+});

@@ -113,13 +113,15 @@ export function entriesOf({ event, id = "", data }, formatter) {
   }
   const lines = (formatter.format(event, data) ?? [])
     .map((line, i) => ({ ...shared, ...line, id: `${id}/${i}` }));
-  if (event !== "user" && event !== "query") return lines;
+  if (!["user", "query", "query-file"].includes(event)) return lines;
   const entry = {
     ...shared,
     kind: event === "user" ? "event" : "query",
     names: [data.name],
-    text: payloadText(data),
-    isInternal: event === "query" && isInternalQuery(data.name),
+    text: event === "query-file"
+      ? `a file of ${data.payload_bytes} bytes`
+      : payloadText(data),
+    isInternal: event !== "user" && isInternalQuery(data.name),
   };
   return [entry, ...lines];
 }

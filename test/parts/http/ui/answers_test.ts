@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { memberOf } from "../../../../lib/parts/http/ui/answers.js";
+import { entriesOf, memberOf } from "../../../../lib/parts/http/ui/answers.js";
+import { TimelineFormatter } from "../../../../lib/parts/http/ui/event_text.js";
 import { memberText } from "../../../../lib/parts/http/member_changes.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
 
@@ -24,4 +25,12 @@ Deno.test("the dashboard says if a member gets traffic against its status", () =
   assert.equal(healthy(), "alive: ");
   assert.equal(healthy(false), "alive: gets no traffic");
   assert.equal(shown("web1", { drain: "yes" })(), "drained: ");
+});
+
+Deno.test("a query with a file shows the file's size", () => {
+  const data = { at: "2027-01-01T00:00:00Z", name: "rules", payload_bytes: 12 };
+  assert.partialDeepStrictEqual(
+    entriesOf({ event: "query-file", id: "1", data }, new TimelineFormatter()),
+    [{ kind: "query", names: ["rules"], text: "a file of 12 bytes" }],
+  );
 });
