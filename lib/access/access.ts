@@ -18,6 +18,7 @@ import {
   type AccessControl,
   type Author,
   type Caller,
+  type ConnectionEnds,
   NO_PERMISSIONS,
   type OtherUser,
   PROXY_PREFIX,
@@ -47,7 +48,6 @@ import type { RpcAccess } from "../rpc/port/rpc_handlers.ts";
 import type { AgentLog } from "../log/log.ts";
 import { reachOfHost } from "./open_ports.ts";
 import { otherUserOf } from "./other_users.ts";
-import type { RpcConn } from "../net/listener.ts";
 import { UiTokens } from "./ui_tokens.ts";
 import { runStartupStep, setupText } from "../system/start_error.ts";
 import { auditText } from "../kit/wording.ts";
@@ -154,7 +154,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
     };
   }
 
-  otherUserOf(conn: RpcConn): OtherUser | undefined {
+  otherUserOf(conn: ConnectionEnds): OtherUser | undefined {
     return otherUserOf(conn, isOpenToAll(this));
   }
 

@@ -7,10 +7,9 @@
  */
 
 import { userName } from "../disk/denial.ts";
-import type { RpcConn } from "../net/listener.ts";
 import { SocketOwners } from "../net/socket_owners.ts";
 import { plainHost } from "../net/system_address.ts";
-import type { OtherUser } from "./permissions.ts";
+import type { ConnectionEnds, OtherUser } from "./permissions.ts";
 
 /** Present while the system tells who is calling. */
 let known:
@@ -49,7 +48,7 @@ export function areUsersRecognized(): boolean {
  * @param isWanted false spares the search, and counts the client as an unknown user
  */
 export function otherUserOf(
-  { localAddr, remoteAddr }: RpcConn,
+  { localAddr, remoteAddr }: ConnectionEnds,
   isWanted: boolean,
 ): OtherUser | undefined {
   if (!known || !("port" in localAddr && "port" in remoteAddr)) return;

@@ -6,7 +6,13 @@
  *                                 log, metric ◀──audit──────────┘
  */
 
-import type { RpcConn } from "../net/listener.ts";
+/** The ends of a connection. The library's declarations include this file, so it names no type of Deno. */
+export type ConnectionEnds = Readonly<
+  Record<
+    "localAddr" | "remoteAddr",
+    { hostname: string; port: number } | { path: string }
+  >
+>;
 
 /** The scopes that take no name after a colon. */
 export const PLAIN_SCOPES = [
@@ -121,7 +127,7 @@ export interface AccessControl {
     otherUser?: OtherUser,
   ): Promise<Caller | Refusal>;
   /** Says who has connected. Call it at once when a connection is accepted. */
-  otherUserOf(conn: RpcConn): OtherUser | undefined;
+  otherUserOf(conn: ConnectionEnds): OtherUser | undefined;
   /**
    * Logs and counts a change.
    *
