@@ -235,6 +235,16 @@ Deno.test({
     await step(
       "a reload logs warnings and errors, but no settings",
       async () => {
+        // The privileged command has left an agent of root, which only root may reload.
+        await deb.machine.call(`
+          printf '%s\\n' [Service] ExecReload= 'ExecReload=+kill -HUP $MAINPID' > ${RIGHTS_FILE}
+          systemctl daemon-reload
+          systemctl reload serf
+          rm ${RIGHTS_FILE}
+          systemctl daemon-reload
+          systemctl stop serf
+          chown -R serf: /var/lib/serf /var/cache/serf
+          systemctl start serf`);
         const reload = async (settings: object): Promise<number> => {
           Deno.writeTextFileSync(
             deb.machine.path("/etc/serf/more.json"),
