@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
+import manifest from "../../deno.json" with { type: "json" };
 import { writeScripts } from "../../build/library.ts";
 import {
   copyPackages,
@@ -12,7 +12,6 @@ import {
 } from "../platform/run_times.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
-import { filesBelow } from "./tools.ts";
 
 const PROGRAM = `
   import { SerfNode } from "./lib/mod.js";
@@ -22,22 +21,15 @@ const PROGRAM = `
   for (const { from, text } of responses) console.info(from + ": " + text);
   await node.shutdown();`;
 
-Deno.test("JSR accepts the package, with types that need no inference", async () => {
+// `deno publish --dry-run` would check more, but it downloads JSR's own program.
+Deno.test("the package has types that need no inference, as JSR requires", async () => {
+  const entries = Object.values(manifest.exports);
   const { code, stderr } = await run([
-    ...[Deno.execPath(), "publish", "--dry-run"],
-    // `deno task types` checks the types.
-    ...["--allow-dirty", "--no-check"],
+    ...[Deno.execPath(), "lint", "--rules-include=no-slow-types"],
+    ...entries.map((path) => join(ROOT, path)),
   ], { env: { NO_COLOR: "1" } });
   assert.equal(code, 0, stderr);
-  const prefix = `${pathToFileURL(ROOT)}/`;
-  const files = stderr.split("\n").map((line) => line.trim())
-    .filter((line) => line.startsWith(prefix))
-    .map((line) => line.slice(prefix.length).replace(/ \(.*$/, ""));
-  assert.deepEqual(
-    files.sort(),
-    [...filesBelow("lib"), "CHANGELOG.md", "LICENSE", "README.md", "deno.json"]
-      .sort(),
-  );
+  assert.match(stderr, new RegExp(`Checked ${entries.length} files`));
 });
 
 /** JSR gives Node and Bun each source file as JavaScript, and one manifest for all. */
