@@ -360,6 +360,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
 /** Rows whose numbers have no constant of their own, or share one with others. */
 const OTHER_LIMITS = [
   "Decompressed bytes of one packet",
+  "Groups within each other",
   "A response from an agent",
   "A response without",
   "Name, payload and filters",
