@@ -237,8 +237,12 @@ Deno.test({
       async () => {
         // The privileged command has left an agent of root, which only root may reload.
         await deb.machine.call(`
-          printf '%s\\n' [Service] ExecReload= 'ExecReload=+kill -HUP $MAINPID' > ${RIGHTS_FILE}
+          printf '%s\\n' [Service] ExecReload= \\
+            'ExecReload=+env -u SERF_CACHE_DIR serf reload -pid=\${MAINPID}' > ${RIGHTS_FILE}
           systemctl daemon-reload
+          echo '{ "profile": "venus" }' > /etc/serf/more.json
+          if systemctl reload serf; then exit 1; fi
+          rm /etc/serf/more.json
           systemctl reload serf
           rm ${RIGHTS_FILE}
           systemctl daemon-reload
