@@ -264,6 +264,7 @@ export async function resolveOptions(
   const config: DriverConfig = {
     ...Object.fromEntries(given.filter((entry) => !isSwim(entry))),
     tags,
+    isEmbedded: true,
     swim: {
       ...Object.fromEntries(given.filter(isSwim)),
       name,

@@ -215,6 +215,12 @@ export interface SerfConfig {
    */
   readonly hasBalancer?: boolean | undefined;
   /**
+   * Whether we announce that no agent runs here, so that commands do not wait for its answers.
+   *
+   * @internal
+   */
+  readonly isEmbedded?: boolean;
+  /**
    * Maximum number of broadcasts in each queue; beyond this, the most-sent one is dropped.
    *
    * @default {4096}

@@ -32,8 +32,11 @@ const RING_FORWARDING_MARK = 0xc1;
 /** Follows the map, before that byte, if the node marks its packets (`cluster_mark.ts`). */
 const MARKS_PACKETS = [0xc1, 0x6e] as const;
 
-/** Follows the map directly: 0xc1, and then one of these bytes. See `Member.hasBalancer`. */
-const BALANCER_MARK = { with: 0x62, without: 0x70 } as const;
+/**
+ * Follows the map directly: 0xc1, and then one of these bytes. See `Member.hasBalancer`. A node that
+ * is embedded in a program has no agent, and so no load balancer.
+ */
+const BALANCER_MARK = { with: 0x62, without: 0x70, embedded: 0x65 } as const;
 
 const FilterType = { node: 0, tag: 1 } as const;
 const NODE_FILTER = slice(anyName);
@@ -112,10 +115,10 @@ function readTags(meta: Uint8Array, tags: Map<string, string>): void {
  */
 export function announceBalancer(
   meta: Uint8Array,
-  hasBalancer: boolean,
+  kind: keyof typeof BALANCER_MARK,
   bytesMax: number,
 ): Uint8Array {
-  const mark = [0xc1, BALANCER_MARK[hasBalancer ? "with" : "without"]];
+  const mark = [0xc1, BALANCER_MARK[kind]];
   const hasRoom = meta[0] === TAGS_MAGIC &&
     meta.length + mark.length + MARKS_PACKETS.length < bytesMax;
   return hasRoom ? Uint8Array.of(...meta, ...mark) : meta;
@@ -123,11 +126,28 @@ export function announceBalancer(
 
 /** What `announceBalancer` has put into a meta; `undefined` if nothing. */
 export function announcedBalancer(meta: Uint8Array): boolean | undefined {
+  const mark = balancerMarkIn(meta);
+  return mark === undefined ? undefined : mark === BALANCER_MARK.with;
+}
+
+/**
+ * Whether a meta shows that its node is none of our agents: it is an embedded node's, or it has room
+ * for a mark and has none, as with HashiCorp's agent.
+ */
+export function showsForeignNode(meta: Uint8Array, bytesMax: number): boolean {
+  const mark = balancerMarkIn(meta);
+  return mark === undefined
+    ? meta[0] === TAGS_MAGIC && meta.length < bytesMax &&
+      !hasRingForwarding(meta)
+    : mark === BALANCER_MARK.embedded;
+}
+
+function balancerMarkIn(meta: Uint8Array): number | undefined {
   const end = meta.length - Number(hasRingForwarding(meta)) -
     (marksPackets(meta) ? MARKS_PACKETS.length : 0);
-  if (meta[0] !== TAGS_MAGIC || meta[end - 2] !== 0xc1) return undefined;
-  if (meta[end - 1] === BALANCER_MARK.with) return true;
-  return meta[end - 1] === BALANCER_MARK.without ? false : undefined;
+  return meta[0] === TAGS_MAGIC && meta[end - 2] === 0xc1
+    ? Object.values(BALANCER_MARK).find((mark) => mark === meta[end - 1])
+    : undefined;
 }
 
 /** Appends the mark that announces ring forwarding, if the meta has room for it. */

@@ -10,6 +10,7 @@ import {
   encodeTags,
   type Filter,
   marksPackets,
+  showsForeignNode,
 } from "../../lib/wire/serf_tags.ts";
 import { serfEntries, withTrailing } from "../tools/wire/vectors.ts";
 
@@ -108,19 +109,25 @@ Deno.test("decodeFilter() has the error messages of Serf's log", () => {
 });
 
 Deno.test("the mark for load balancers is read beside the other marks, and never takes their room", () => {
-  for (const hasBalancer of [true, false]) {
+  for (const kind of ["with", "without", "embedded"] as const) {
     for (let length = 185; length < 512; length++) {
       const tags = new Map([["a", "b".repeat(length)]]);
       const plain = encodeTags(tags, 5);
       assert.equal(announcedBalancer(plain), undefined);
-      const marked = announceBalancer(plain, hasBalancer, 512);
+      const marked = announceBalancer(plain, kind, 512);
       const full = announceRingForwarding(announceMarks(marked, 512), 512);
-      const wanted = plain.length <= 507 ? hasBalancer : undefined;
+      const wanted = plain.length <= 507 ? kind === "with" : undefined;
       for (const meta of [marked, announceRingForwarding(marked, 512), full]) {
         assert.equal(announcedBalancer(meta), wanted);
         assert.deepEqual([...decodeTags(meta).tags], [...tags]);
       }
       assert.equal(marksPackets(full), plain.length <= 509);
+      if (plain.length > 512) continue;
+      assert.equal(showsForeignNode(plain, 512), plain.length <= 511);
+      assert.equal(
+        showsForeignNode(full, 512),
+        kind === "embedded" && plain.length <= 507,
+      );
     }
   }
 });

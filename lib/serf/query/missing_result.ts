@@ -15,7 +15,9 @@ const SILENT_ON_VERBATIM = bareResult(
 
 /** The result of a member that has sent nothing. */
 export function silentResult(
+  core: SerfCore,
   query: QueryMessage,
+  name: string,
   copy: Copy | undefined,
 ): WholeResult {
   if (copy?.why !== undefined) {
@@ -24,7 +26,7 @@ export function silentResult(
   if (copy?.state === "pending") {
     return bareResult("no-answer", "the file has not reached it in time");
   }
-  return query.filters.some(isVerbatimFilter)
+  return query.filters.some(isVerbatimFilter) && !hasMark(core, name)
     ? SILENT_ON_VERBATIM
     : SILENT_RESULT;
 }
@@ -34,14 +36,17 @@ export function silentResult(
  * leases, even while we list them as failed.
  */
 export function needsLease(
-  { memberTable, name: ownName }: SerfCore,
+  core: SerfCore,
   query: QueryMessage,
   name: string,
 ): boolean {
-  if (name === ownName) return false;
+  return name !== core.name &&
+    (hasMark(core, name) || query.filters.some(isVerbatimFilter));
+}
+
+function hasMark({ memberTable }: SerfCore, name: string): boolean {
   const meta = memberTable.entry(name)?.node.meta;
-  return meta !== undefined && hasRingForwarding(meta) ||
-    query.filters.some(isVerbatimFilter);
+  return meta !== undefined && hasRingForwarding(meta);
 }
 
 /** Whether the node filter of a query leaves out a member. */

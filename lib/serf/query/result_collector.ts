@@ -582,7 +582,9 @@ export class ResultCollector {
     switch (phase.kind) {
       case "silent":
         return silentResult(
+          this.#core,
           this.#options.query,
+          member.name,
           this.#options.streamed?.copyOf(member.name),
         );
       case "received":
