@@ -30,7 +30,7 @@ export function ignoreFlags(agents: readonly string[]): string[] {
  * @param wayOn names the flags or the command that go on without these agents
  */
 export function balancerAdvice(
-  { agents = [], areAbsent }: BalancerWait,
+  { agents = [], areAbsent }: Pick<BalancerWait, "agents" | "areAbsent">,
   wayOn: (agents: readonly string[]) => string,
 ): string {
   const [first, second] = agents;

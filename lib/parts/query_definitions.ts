@@ -36,10 +36,7 @@ export interface QueryDefinition<Payload, Answer> {
   encode(request: Payload): Uint8Array;
   /** Returns `undefined` for a payload that is not a valid response to this query. */
   decode(payload: Uint8Array): Answer | undefined;
-  /**
-   * Whether to request acks. A member that acks but never answers lacks the feature, as HashiCorp's
-   * agents do.
-   */
+  /** Whether to request acks, which HashiCorp's agents send too. */
   readonly acks?: boolean;
   /** Whether to use the query results protocol, which tolerates packet loss and never runs late. */
   readonly isReliable?: boolean;

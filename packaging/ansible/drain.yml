@@ -17,7 +17,9 @@
     - name: Drain the server
       ansible.builtin.shell: "{{ serf_command }} drain -wait -format=json"
       register: drain
-      changed_when: drain.rc == 0 and (drain.stdout | from_json).changed
+      # With 3, the server is drained, but some connections are still open.
+      failed_when: drain.rc not in [0, 3]
+      changed_when: drain.rc in [0, 3] and (drain.stdout | from_json).changed
 
     - name: Show the warnings of the drain
       ansible.builtin.debug:

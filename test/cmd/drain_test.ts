@@ -22,7 +22,10 @@ function drainTag({ agent }: TestAgent, name: string): string | undefined {
 }
 
 Deno.test("serf drain of the last server of a role is done, with a warning", async () => {
-  const layer = { allowDrain: true, tags: new Map([["role", "web"]]) };
+  const layer = {
+    allowDrain: true,
+    tags: new Map([["role", "web"], ["port", "80"]]),
+  };
   await using a = await TestAgent.start("a", layer);
   await using b = await TestAgent.start("b", layer);
   await b.agent.join([a.gossipAddress], false);
@@ -43,7 +46,11 @@ Deno.test("serf drain of the last server of a role is done, with a warning", asy
 });
 
 Deno.test("serf drain warns of the last server even if its check is critical", async () => {
-  const tags = new Map([["role", "web"], ["check", "critical:web"]]);
+  const tags = new Map([
+    ["role", "web"],
+    ["port", "80"],
+    ["check", "critical:web"],
+  ]);
   await using a = await TestAgent.start("a", { tags });
   await using b = await TestAgent.start("b", { tags });
   await b.agent.join([a.gossipAddress], false);

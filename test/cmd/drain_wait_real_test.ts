@@ -5,6 +5,7 @@
  */
 
 import assert from "node:assert/strict";
+import { SerfNode } from "../../lib/mod.ts";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import { TestAgent } from "../agent/test_agent.ts";
 import { serf } from "../tools/command.ts";
@@ -49,5 +50,23 @@ Deno.test("serf drain -wait ends when a slow load balancer has the change", asyn
     assert.deepEqual(drained(), [name]);
     assert.equal((await drain("-wait", "-undo", name)).code, 0);
     assert.deepEqual(drained(), []);
+  }
+});
+
+Deno.test("an embedded node, which never answers, fails no drain and no abort", async () => {
+  await using agent = await TestAgent.start("web1");
+  await using node = await SerfNode.start({ name: "app", bind: "127.0.0.1:0" });
+  await node.join([agent.gossipAddress]);
+  await until("the node", () => agent.agent.aliveCount === 2);
+  assert.equal(
+    agent.agent.members().find(({ name }) => name === "app")?.hasBalancer,
+    false,
+  );
+  for (const args of [
+    ["drain", "-wait", "-temporary"],
+    ["rollout", "-abort", "deploy"],
+  ]) {
+    const { code, stdout } = await serf(args, { agent });
+    assert.equal(code, 0, stdout);
   }
 });

@@ -87,6 +87,30 @@ testVirtual(
   },
 );
 
+for (const listed of ["web", "worker"]) {
+  testVirtual(
+    `the only worker has no port, and is the last server only in a list (of ${listed})`,
+    async (cluster) => {
+      const plugin = {
+        use: "exec",
+        command: ["balance"],
+        where: { role: listed },
+      };
+      await startSite(cluster, { w1: {} }, [plugin]);
+      const [worker] = await cluster.start(["worker"], {
+        snapshot_path: "/tmp/snapshot",
+        tags: { role: "worker" },
+      });
+      await cluster.pause(10_000);
+      const isLast = listed === "worker";
+      assert.equal((await worker.serf("drain", "-wait")).code, isLast ? 1 : 0);
+      await worker.serf("drain", "-undo");
+      const { stderr } = await worker.serf("drain");
+      assert.equal(stderr.includes("was the last server"), isLast);
+    },
+  );
+}
+
 for (const afterMs of [100, 5_000]) {
   testVirtual(
     `serf drain -wait fails if somebody undoes the drain after ${afterMs} ms`,

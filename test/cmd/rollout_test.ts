@@ -155,6 +155,7 @@ testVirtual(
         ),
       );
     await cluster.at("n2").serf("drain", "-reason=disk");
+    await cluster.at("n1").serf("tags", "-set=port=80");
     await cluster.spread();
     const flags = ["-drain", "-drain-wait=0s", "-force"];
 
@@ -291,7 +292,7 @@ testVirtual(
       ],
       [
         ["deploy", "-drain"],
-        /\nn2: its agent does not allow a drain; see allow_drain\n/,
+        /\nn2: its agent does not allow a drain\. Add "allow_drain": true to/,
       ],
       [["deploy", "-where", "role=db"], /^No live member matches\n/],
       [

@@ -8,7 +8,7 @@ import { recentlyLeft } from "../../serf/query/target_members.ts";
 import { monotonicMs } from "../../system/clock.ts";
 import type { AgentPlugins, DrainVerdict } from "../plugins/agent_plugins.ts";
 import { AgreedDrains } from "./agreed_drains.ts";
-import { emptiedListWarning } from "./last_server.ts";
+import { emptiedListWarning, unlistedIn } from "./last_server.ts";
 import type {
   CheckAnswer,
   CheckRequest,
@@ -29,7 +29,10 @@ const OBSTACLE_MAX = 500;
 const TEXT_MAX = 200;
 
 export interface AnsweringAgent {
-  readonly engine: Pick<SerfView, "awaySince" | "member" | "metMember">;
+  readonly engine: Pick<
+    SerfView,
+    "awaySince" | "isForeign" | "member" | "metMember"
+  >;
   readonly plugins: Pick<
     AgentPlugins,
     | "areLoaded"
@@ -49,7 +52,7 @@ export class CheckAnswers {
     agent: AnsweringAgent,
     request: CheckRequest,
   ): Promise<CheckAnswer> {
-    const { nodes, isDraining, asks } = request;
+    const { nodes, isDraining, asks, closes } = request;
     if (request.asksChecks) return checksOf(agent, nodes);
     if (request.asksMarks) return marksOf(agent, nodes);
     const names = new Set(nodes);
@@ -57,10 +60,11 @@ export class CheckAnswers {
       return { away: awayAt(agent, "left").filter((name) => names.has(name)) };
     }
     // This also lets the lists catch up with the members.
-    const verdict = await agent.plugins.drainVerdict(names, isDraining);
+    const verdict = await agent.plugins.drainVerdict(names, isDraining, closes);
     if (asks !== "needed") return this.#progress(agent, request, verdict);
     const needed = this.#agreed.needed(agent.plugins, request, monotonicMs());
-    return needed === undefined ? {} : { needed };
+    if (needed !== undefined) return { needed };
+    return { unlisted: unlistedIn(agent.plugins.lists(), names) };
   }
 
   #progress(
@@ -139,7 +143,7 @@ function confirmation(
   agent: AnsweringAgent,
   { nodes, isDraining }: CheckRequest,
   verdict: DrainVerdict,
-): Pick<Progress, "lists" | "unmanaged" | "text"> {
+): Pick<Progress, "lists" | "open" | "unmanaged" | "text"> {
   const lists = fewNames(verdict.lists.map(({ name }) => name));
   if (!isDraining) return { lists };
   const left = new Set(awayAt(agent, "left"));
@@ -150,6 +154,7 @@ function confirmation(
   const unmanaged = fewNames(verdict.unmanaged);
   return {
     lists,
+    ...(verdict.open > 0 && { open: verdict.open }),
     ...(unmanaged.length > 0 && { unmanaged }),
     ...(text !== "" && { text: cutText(text, TEXT_MAX) }),
   };
@@ -179,16 +184,18 @@ function withDown(
 function marksOf(agent: AnsweringAgent, nodes: readonly string[]): Marks {
   const { engine } = agent;
   const expected = new Set(awayAt(agent, "left"));
-  const { gone = [], others = [] } = Object.groupBy(
-    nodes,
-    (name) =>
-      engine.metMember(name)?.status === "left" && !expected.has(name)
-        ? "gone"
-        : "others",
-  );
-  const marked = (hasBalancer: boolean) =>
-    others.filter((name) => engine.member(name)?.hasBalancer === hasBalancer);
-  return { gone, withBalancer: marked(true), withoutLists: marked(false) };
+  const markOf = (name: string): keyof Marks | "unknown" => {
+    const { status, hasBalancer } = engine.member(name) ?? {};
+    if (engine.metMember(name)?.status === "left" && !expected.has(name)) {
+      return "gone";
+    }
+    if (status === "alive" && engine.isForeign(name)) return "foreign";
+    if (hasBalancer === undefined) return "unknown";
+    return hasBalancer ? "withBalancer" : "withoutLists";
+  };
+  const { gone = [], withBalancer = [], withoutLists = [], foreign = [] } =
+    Object.groupBy(nodes, markOf);
+  return { gone, withBalancer, withoutLists, foreign };
 }
 
 /** A snapshot may be older than a forced leave, so only members that we have met count. */

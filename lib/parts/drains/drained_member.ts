@@ -14,7 +14,6 @@ import type { LoadedPart, PartAgent } from "../part.ts";
 import { DRAIN } from "../query_definitions.ts";
 import {
   DRAIN_DONE,
-  DRAIN_NOT_ALLOWED,
   type DrainableTags,
   drainChanges,
   drainReportOf,
@@ -52,7 +51,7 @@ async function changeDrain(
   const from = quoteText(sourceNode);
   if (!isAllowed) {
     agent.log("WARN", `agent: Refused ${from}, which asks to ${what}`);
-    return utf8Bytes(DRAIN_NOT_ALLOWED);
+    return utf8Bytes("its agent does not allow it; see allow_drain");
   }
   agent.log("INFO", `agent: ${from} asks to ${what}`);
   try {

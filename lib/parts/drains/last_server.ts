@@ -45,7 +45,8 @@ export interface Servers {
  * | has reserved     | has no server now, and that member was one                               |
  * | has drained them | has no checks, and a server only with them, whatever other checks say    |
  *
- * The command asks every agent with lists. It judges the member's role itself, with `isLastOfRole`.
+ * The command asks every agent with lists. It judges the member's role itself, with `isLastOfRole`. A
+ * role does not need a member that has no port and is in no list, because nothing sends it requests.
  */
 export function lastServerOf(
   { lists, down, agreements, reserved }: Servers,
@@ -93,6 +94,19 @@ export function isLastOfRole(
   const usable = usableIn(peers, down);
   return isOnly(live.map(({ name }) => name)) ||
     isOnly(serversOf(usable)) && serversOf(usable, own).length === 0;
+}
+
+export function hasPort({ service }: ViewMember): boolean {
+  return service.port !== undefined || service.ports.size > 0;
+}
+
+/** Selects the members that are in none of these lists. */
+export function unlistedIn(
+  lists: readonly ServerList[],
+  names: ReadonlySet<string>,
+): string[] {
+  const listed = lists.flatMap(membersOf).map(({ name }) => name);
+  return [...names.difference(new Set(listed))];
 }
 
 /** Omits the members that are down. A load balancer that has a whole role down may be cut off, so it is ignored. */

@@ -7,6 +7,7 @@
  *     ─────────────────────              ──────────               ──────────────────────────
  *     1 who has server lists? ────────────── askProgress ───────▶ answers.ts
  *       balancers.ts: refreshDown
+ *       silence.ts: who need not answer?
  *     2 is it the last server? ───────────── askNeeded ─────────▶ last_server.ts decides;
  *       group_in_need.ts                                          agreed_drains.ts reserves it
  *     3 drain ─── serf-drain ──────────▶ drained_member.ts

@@ -25,6 +25,7 @@ export const CHECK_FIELDS = {
   asks: optional(oneOf(["away", "needed"], "`askAway` or `askNeeded`")),
   reserves: optional(flag("See `Candidates`")),
   hasReserved: optional(flag("See `Candidates`")),
+  closes: optional(flag("See `askProgress`")),
   asksMarks: optional(flag("`askMarks`")),
   asksChecks: optional(flag("`askChecks`")),
 };
@@ -55,6 +56,9 @@ function names(about: string): Schema<Nodes> {
   return list(text("Name"), about);
 }
 
+/** It is in the envelope of each answer. */
+export const CAPABILITY = optional(amount("See `rollout/messages.ts`"));
+
 const CHECK_TIMES = optional(openObject({
   staleMs: amount("Until its own checks notice a dead server"),
   riseMs: amount("Until they let a working server come up"),
@@ -72,18 +76,23 @@ const PROGRESS = openObject({
   lists: optional(names("The lists that confirm")),
   unmanaged: optional(names("Lists without a plug-in that have the members")),
   absent: optional(names("Absent members with a load balancer")),
+  open: optional(amount("Connections that can still carry new requests")),
+  capability: CAPABILITY,
 });
 export type Progress = ValueOf<typeof PROGRESS>;
 
 /**
  * Have your plug-ins followed the drain of these members, or its end? Without members, it finds the
  * agents that have lists. The end of a drain also releases what `askNeeded` has reserved.
+ *
+ * @param closes whether the load balancers also end their open connections to the drained members
  */
 export function askProgress(
   nodes: Nodes = [],
   isDraining = false,
+  closes = false,
 ): Question<Progress> {
-  return question(nodes, { isDraining }, PROGRESS);
+  return question(nodes, { isDraining, ...(closes && { closes }) }, PROGRESS);
 }
 
 const NEEDED = openObject({
@@ -91,6 +100,7 @@ const NEEDED = openObject({
     node: text("The member that must stay"),
     plugin: text("Whose list needs it"),
   })),
+  unlisted: optional(names("The members that are in none of its lists")),
 });
 export type Needed = ValueOf<typeof NEEDED>;
 
@@ -137,10 +147,11 @@ const MARKS = openObject({
   gone: names("Not expected back"),
   withBalancer: names("A plug-in enforces drains"),
   withoutLists: names("No plug-in follows members"),
+  foreign: optional(names("Alive, and none of our agents")),
 });
 export type Marks = ValueOf<typeof MARKS>;
 
-/** What have these absent members announced about their plug-ins? */
+/** What have these absent or silent members announced with their tags? */
 export function askMarks(nodes: Nodes): Question<Marks> {
   return question(nodes, { asksMarks: true }, MARKS);
 }

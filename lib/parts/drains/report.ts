@@ -17,8 +17,6 @@ import { DRAIN_TAG } from "../../views/member.ts";
 
 /** The answer on success. Any other answer is an error message. */
 export const DRAIN_DONE = "ok";
-/** The answer of an agent without `allow_drain`. The sender recognizes it by this text. */
-export const DRAIN_NOT_ALLOWED = "its agent does not allow it; see allow_drain";
 
 /** What a rollout needs from the tags of its agent; see `lib/agent/tags/own_tags.ts`. */
 export interface DrainableTags {

@@ -72,7 +72,11 @@ Deno.test("an answer loses the end of its text if it would be too long", () => {
   }
   const plan = { ...PLAN, payload: "x".repeat(800) };
   const full = { ...state, text: "v42 runs", plan };
-  assert.deepEqual(decodeAnswer(encodeAnswer(full)), { ...full, text: "" });
+  assert.deepEqual(decodeAnswer(encodeAnswer(full)), {
+    ...full,
+    text: "",
+    capability: 1,
+  });
 });
 
 Deno.test("anything else is no message of a rollout", () => {

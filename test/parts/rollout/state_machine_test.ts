@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import {
-  ABORTED_TEXT,
   LEASE_MS,
   type MemberRollout,
   NOTES_MAX,
@@ -169,7 +168,7 @@ Deno.test("an abort kills handlers or undoes the drain, for its rollout name onl
   assert.deepEqual(running.tasks, ["run", "kill"]);
   const drained = new TestMember(BEGIN_WITH_DRAIN, DRAIN);
   assert.deepEqual(drained.send(ABORT), drained.send(ABORT));
-  assert.equal(drained.send(RUN).refused, ABORTED_TEXT);
+  assert.equal(drained.send(RUN).code, "aborted");
   assert.deepEqual(drained.tasks, ["drain", "endDrain"]);
 });
 

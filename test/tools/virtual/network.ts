@@ -94,6 +94,8 @@ class Port<Item> extends Inbox<Item> {
 export class VirtualNetwork {
   /** The share of UDP packets that get lost. */
   loss = 0;
+  /** For a machine's address, how much later the UDP packets for it arrive, ms. */
+  readonly lagsMs = new Map<string, number>();
   /** By the address of the machine, and the port. */
   readonly #udp = new Map<string, Port<Packet>>();
   readonly #tcp = new Map<string, Port<Connection>>();
@@ -139,7 +141,7 @@ export class VirtualNetwork {
       const isLost = this.loss > 0 && this.random.chance(this.loss);
       if (!isLost && this.passes(from, target)) {
         this.scheduler.after(
-          this.delayMs(),
+          this.delayMs() + (this.lagsMs.get(target.hostname) ?? 0),
           () => this.#udp.get(keyOf(target))?.put(packet),
         );
       }

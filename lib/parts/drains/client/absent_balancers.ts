@@ -8,18 +8,14 @@
  * does not list.
  */
 
-import { groupsOf } from "../../../kit/name_groups.ts";
-import { askMarks, askProgress, type Progress } from "../questions.ts";
+import { askProgress, type Progress } from "../questions.ts";
 import {
   aliveIn,
   ask,
   type BalancerQueries,
+  fetchMarks,
   type Listed,
-  NAMES_BYTES,
 } from "./cluster.ts";
-
-/** How many agents are asked what absent members have announced. */
-const INFORMANTS_MAX = 3;
 
 export class AbsentBalancers {
   /** `Member.hasBalancer` of the members for which it is known. */
@@ -65,24 +61,19 @@ export class AbsentBalancers {
     );
     if (unknown.length === 0 || this.#reports.size === 0) return this.#marks;
     const alive = new Set(aliveIn(await this.cluster.members()));
-    const targets = [...this.#reports.keys()].filter((name) => alive.has(name))
-      .slice(0, INFORMANTS_MAX);
-    for (const nodes of groupsOf(unknown, NAMES_BYTES)) {
-      const { answers } = await ask(this.cluster, askMarks(nodes), {
-        targets,
-        rounds: 3,
-      });
-      for (const { withBalancer, withoutLists } of answers.values()) {
-        for (const name of nodes) this.#asked.add(name);
-        for (const name of withBalancer) this.#marks.set(name, true);
-        for (const name of withoutLists) {
-          if (!this.#marks.has(name)) this.#marks.set(name, false);
-        }
-      }
-      // The command's agent may have been down when such a member was forced to leave.
-      for (const { gone } of answers.values()) {
-        for (const name of gone) this.#marks.set(name, false);
-      }
+    const informants = [...this.#reports.keys()]
+      .filter((name) => alive.has(name));
+    const answers = await fetchMarks(this.cluster, unknown, informants, 3);
+    for (const { withBalancer, withoutLists } of answers) {
+      for (const name of withBalancer) this.#marks.set(name, true);
+      for (const name of withoutLists) this.#marks.getOrInsert(name, false);
+    }
+    // The command's agent may have been down when such a member was forced to leave.
+    for (const name of answers.flatMap(({ gone }) => gone)) {
+      this.#marks.set(name, false);
+    }
+    if (answers.length > 0) {
+      for (const name of unknown) this.#asked.add(name);
     }
     return this.#marks;
   }

@@ -4,19 +4,21 @@
  *
  * The first query goes to all members, and finds the agents with plug-ins. Further queries go only to
  * agents whose plug-ins are not in sync yet, or that have plug-ins and were not yet asked about all
- * names. HashiCorp's agents have no plug-ins, and only send an ack. `absent_balancers.ts` accounts
- * for the agents that are down.
+ * names. `silence.ts` accounts for the members that do not answer, and `absent_balancers.ts` for the
+ * agents that are down.
  */
 
 import { groupsOf } from "../../../kit/name_groups.ts";
 import { oneLine } from "../../../kit/visible.ts";
-import type { NeededServer } from "../last_server.ts";
+import type { ViewMember } from "../../../views/member.ts";
+import { hasPort, type NeededServer } from "../last_server.ts";
 import {
   askChecks,
   askNeeded,
   askProgress,
   type Checks,
   type Progress,
+  type Question,
 } from "../questions.ts";
 import { AbsentBalancers } from "./absent_balancers.ts";
 import {
@@ -26,22 +28,17 @@ import {
   type Listed,
   NAMES_BYTES,
 } from "./cluster.ts";
+import { explainSilence, silenceText } from "./silence.ts";
 import {
   BALANCERS_MS,
   type BalancerWait,
   untilUpMs,
   verdictOf,
 } from "./verdict.ts";
-import { absenceText, type Coverage } from "./wording.ts";
+import { absenceText, type Coverage, type OpenConnections } from "./wording.ts";
 
 /** The wait for a load balancer's agent that was down from the start, ms. It may be restarting. */
 const RESTART_MS = 10_000;
-/**
- * A member is assumed to run HashiCorp's agent after this many acks without an answer. The number
- * is higher than for other requests, because we must not overlook a load balancer whose answers got
- * lost.
- */
-const ACKS_MAX = 5;
 const broadcast = "ifMany";
 
 /** The latest result of a load balancer's own check of a member. */
@@ -71,6 +68,7 @@ export interface BalancerOptions {
 
 /** What an agent has answered so far. */
 interface Known {
+  readonly capability: number | undefined;
   /** Whether it has plug-ins that keep a list of members. */
   hasLists: boolean;
   /** The members that its load balancers had marked down at its last answer. */
@@ -80,6 +78,8 @@ interface Known {
   /** The names of its lists that have confirmed, and of those without a plug-in. */
   lists: readonly string[];
   unmanaged: readonly string[];
+  /** How many connections to the drained members it had at its last confirmation. */
+  open: number;
 }
 
 /** What one command has learned about the agents with plug-ins. */
@@ -87,8 +87,8 @@ export class Balancers {
   readonly #ignored: ReadonlySet<string>;
   readonly #absent: AbsentBalancers;
   readonly #known = new Map<string, Known>();
-  /** How many requests each member has only acknowledged. */
-  readonly #acksOnly = new Map<string, number>();
+  /** The silent members whose tags show that they have no load balancer. */
+  readonly #excused = new Set<string>();
   /** The warnings that were passed on, without the names of their members. */
   readonly #warned = new Set<string>();
   /** The members that `neededServer` has reserved. */
@@ -126,19 +126,12 @@ export class Balancers {
     };
   }
 
-  /**
-   * Selects the absent members that may have a server list, although no drain fails for them.
-   *
-   * @param isDraining false if the command only ends a drain, which fails for no absent member
-   */
-  async unconfirmed(
-    absent: readonly string[],
-    isDraining = true,
-  ): Promise<string[]> {
+  /** Selects the absent members that may have a server list, although no drain fails for them. */
+  async unconfirmed(absent: readonly string[]): Promise<string[]> {
     const marks = await this.#absent.marksOf(absent);
     return absent.filter((name) =>
       !this.#ignored.has(name) && this.#known.get(name)?.hasLists !== false &&
-      (isDraining ? !marks.has(name) : marks.get(name) !== false)
+      !marks.has(name)
     );
   }
 
@@ -161,37 +154,29 @@ export class Balancers {
     return async (nodes) => {
       const members = await this.cluster.members();
       const alive = this.#aliveIn(members);
-      let targets = [...alive].filter((agent) =>
-        !ready.has(agent) &&
-        (this.#known.has(agent) || (this.#acksOnly.get(agent) ?? 0) < ACKS_MAX)
-      );
+      let targets = [...alive.difference(ready)];
       const waits: BalancerWait[] = [];
       const groups = nodes.length === 0 ? [[]] : groupsOf(nodes, NAMES_BYTES);
       for (const names of groups) {
-        if (targets.length === 0) break;
-        const { acks, answers } = await ask(
-          this.cluster,
-          askProgress(names, isDraining),
-          { targets, broadcast },
-        );
+        const question = askProgress(names, isDraining);
+        const { answers, silent } = await this.#poll(question, targets);
+        if (silent.length > 0) {
+          const text = silenceText(silent, this.#known);
+          waits.push({ is: "wait", text, agents: silent });
+        }
         // Only agents whose plug-ins confirm are asked about the next names.
-        targets = targets.filter((agent) => {
-          const answer = answers.get(agent);
+        targets = [];
+        for (const [agent, answer] of answers) {
           const verdict = verdictOf(agent, answer, isDraining, owed.get(agent));
-          if (answer === undefined) {
-            const count = this.#acksOnly.get(agent) ?? 0;
-            if (acks.has(agent)) this.#acksOnly.set(agent, count + 1);
-            if (verdict.is !== "pass") waits.push(verdict);
-            return false;
-          }
-          const known = this.#remember(agent, answer);
           if (verdict.is !== "pass") {
             if (isDraining) owed.set(agent, answer.balancers);
             waits.unshift(verdict);
           } else if (answer.plugins === "none") ready.add(agent);
-          else this.#noteConfirmation(agent, known, names, answer);
-          return verdict.is === "pass" && !ready.has(agent);
-        });
+          else {
+            this.#noteConfirmation(agent, names, answer);
+            targets.push(agent);
+          }
+        }
       }
       for (const agent of targets) ready.add(agent);
       const failure = waits.find(({ is }) => is === "fail");
@@ -237,6 +222,67 @@ export class Balancers {
     return undefined;
   }
 
+  /** Selects the members to which nothing sends requests: they have no port, and are in no list. */
+  async unused(members: readonly ViewMember[]): Promise<string[]> {
+    const portless = members.filter((each) => !hasPort(each))
+      .map(({ name }) => name);
+    const targets = portless.length > 0 ? await this.#live("hasLists") : [];
+    if (targets.length === 0) return portless;
+    const unused: string[] = [];
+    for (const nodes of groupsOf(portless, NAMES_BYTES)) {
+      const { answers } = await ask(
+        this.cluster,
+        askNeeded({ nodes, isDraining: false }),
+        { targets, broadcast, rounds: 3 },
+      );
+      unused.push(
+        ...nodes.filter((node) =>
+          targets.every((agent) => answers.get(agent)?.unlisted?.includes(node))
+        ),
+      );
+    }
+    return unused;
+  }
+
+  /**
+   * Counts the connections that can still carry new requests to members whose drains are confirmed.
+   * For an agent that does not answer, its last number counts.
+   *
+   * @param closes whether the load balancers end them first
+   */
+  async openConnections(
+    nodes: readonly string[],
+    closes = false,
+  ): Promise<OpenConnections | undefined> {
+    const targets = this.#with("open");
+    if (targets.length === 0) return undefined;
+    const counts = new Map<string, number>();
+    for (const names of groupsOf(nodes, NAMES_BYTES)) {
+      const question = askProgress(names, true, closes);
+      const { answers } = await ask(this.cluster, question, { targets });
+      for (const [agent, { plugins, open = 0 }] of answers) {
+        if (plugins === "ready") {
+          counts.set(agent, open + (counts.get(agent) ?? 0));
+        }
+      }
+    }
+    let count = 0;
+    for (const agent of targets) {
+      const known = this.#known.get(agent) as Known;
+      count += known.open = counts.get(agent) ?? known.open;
+    }
+    return count === 0
+      ? undefined
+      : { count, agents: this.#with("open").sort() };
+  }
+
+  /** The agents that have confirmed a drain, but are too old to count connections. */
+  get uncounted(): string[] {
+    return [...this.#known]
+      .filter(([, { lists, capability }]) => lists.length > 0 && !capability)
+      .map(([agent]) => agent);
+  }
+
   /** Tells the agents that members which `neededServer` has reserved will not be drained. */
   async release(nodes: readonly string[]): Promise<void> {
     const targets = await this.#live("hasLists");
@@ -255,17 +301,15 @@ export class Balancers {
     const targets = await this.#live("hasLists", candidates);
     for (const known of this.#known.values()) known.down = [];
     this.#risingMs = 0;
-    if (targets.length === 0) return;
-    const rounds = candidates.length > 0 ? 2 : 1;
-    const { answers } = await ask(
-      this.cluster,
+    const { answers, silent } = await this.#poll(askProgress(), targets);
+    const again = await this.#poll(
       askProgress(),
-      { targets, broadcast, rounds },
+      candidates.length > 0 ? silent : [],
     );
-    for (const [agent, answer] of answers) {
-      if (this.#ignored.has(agent)) continue;
-      this.#remember(agent, answer);
-      this.#risingMs = Math.max(this.#risingMs, untilUpMs(answer.checkTimes));
+    for (
+      const { checkTimes } of [...answers.values(), ...again.answers.values()]
+    ) {
+      this.#risingMs = Math.max(this.#risingMs, untilUpMs(checkTimes));
     }
   }
 
@@ -307,6 +351,42 @@ export class Balancers {
     return await this.#absent.names(await this.cluster.members());
   }
 
+  /** Asks agents, and remembers their answers. `silent` are those whose answers may matter. */
+  async #poll(
+    question: Question<Progress>,
+    agents: readonly string[],
+  ): Promise<{ answers: ReadonlyMap<string, Progress>; silent: string[] }> {
+    const asked = new Set(agents).difference(this.#excused);
+    if (asked.size === 0) return { answers: new Map(), silent: [] };
+    const targets = [...asked];
+    const replies = await ask(this.cluster, question, { targets, broadcast });
+    const answers = new Map(
+      replies.answers.entries().filter(([agent]) => asked.has(agent)),
+    );
+    for (const [agent, answer] of answers) this.#remember(agent, answer);
+    const silent = targets.filter((agent) => !answers.has(agent));
+    const doubtful = silent.filter((each) => !this.#known.get(each)?.hasLists);
+    if (doubtful.length > 0) {
+      const alive = this.#aliveIn(await this.cluster.members());
+      const informants = new Map(
+        this.#known.entries()
+          .filter(([agent]) => alive.has(agent) && !silent.includes(agent)),
+      );
+      const { foreign, withoutLists } = await explainSilence(
+        this.cluster,
+        doubtful,
+        informants,
+      );
+      for (const agent of foreign.difference(this.#known).union(withoutLists)) {
+        this.#excused.add(agent);
+      }
+    }
+    return {
+      answers,
+      silent: silent.filter((each) => !this.#excused.has(each)),
+    };
+  }
+
   /**
    * Describes the absent agents that the command must wait for.
    *
@@ -333,10 +413,11 @@ export class Balancers {
 
   #noteConfirmation(
     agent: string,
-    known: Known,
     nodes: readonly string[],
-    { text, lists = [], unmanaged = [] }: Progress,
+    { text, lists = [], unmanaged = [], open = 0 }: Progress,
   ): void {
+    const known = this.#known.get(agent) as Known;
+    known.open ||= open;
     known.lists = [...new Set([...known.lists, ...lists])];
     known.unmanaged = [...new Set([...known.unmanaged, ...unmanaged])];
     if (text === undefined) return;
@@ -347,24 +428,23 @@ export class Balancers {
     this.options.warn?.(oneLine(`${nodes.join(" or ")} ${warning}`));
   }
 
-  #remember(agent: string, answer: Progress): Known {
-    const { hasLists, down = [], checked } = answer;
+  #remember(agent: string, answer: Progress): void {
+    const { capability, hasLists, down = [], checked } = answer;
     const before = this.#known.get(agent);
-    const hasChecked = before?.hasChecked || Boolean(checked);
-    const known = {
+    this.#known.set(agent, {
       lists: [],
       unmanaged: [],
+      open: 0,
       ...before,
+      capability,
       hasLists,
       down,
-      hasChecked,
-    };
-    this.#known.set(agent, known);
+      hasChecked: before?.hasChecked || Boolean(checked),
+    });
     this.#absent.noteAnswer(agent, answer);
-    return known;
   }
 
-  #with(trait: "hasLists" | "hasChecked"): string[] {
+  #with(trait: "hasLists" | "hasChecked" | "open"): string[] {
     return [...this.#known].filter(([, known]) => known[trait])
       .map(([agent]) => agent);
   }

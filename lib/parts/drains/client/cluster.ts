@@ -11,17 +11,29 @@ import {
   type MemberResponses,
   queryMembers,
 } from "../../query_members.ts";
-import type { RolloutAnswer, RolloutRequest } from "../../rollout/messages.ts";
-import { askAway, type CheckRequest, type Question } from "../questions.ts";
+import {
+  OWN_CAPABILITY,
+  type RolloutAnswer,
+  type RolloutRequest,
+} from "../../rollout/messages.ts";
+import {
+  askAway,
+  askMarks,
+  type CheckRequest,
+  type Marks,
+  type Question,
+} from "../questions.ts";
 
 /** The space for names in a request whose answer may repeat them, bytes. */
 export const NAMES_BYTES = 400;
 /**
- * The timeout for answers that agents give at once, ms. It doubles, up to the maximum, while some
- * members do not even send an ack, because their machines may be busy.
+ * The timeout for answers that agents give at once, ms. It doubles, up to the maximum, for a member
+ * that has not answered, because its machine may be busy or far away.
  */
 const ANSWER_MS_MIN = 2_000;
 const ANSWER_MS_MAX = 8_000;
+/** How many agents are asked what other members have announced. */
+const INFORMANTS_MAX = 3;
 
 export type Listed = readonly Pick<ViewMember, "name" | "status">[];
 
@@ -49,6 +61,29 @@ export async function ask<Answer>(
   return { acks, answers: new Map(valid as [string, Answer][]) };
 }
 
+/**
+ * Asks a few agents what members have announced with their tags, which the RPC port does not show.
+ *
+ * @param informants live agents, the quickest first
+ */
+export async function fetchMarks(
+  cluster: Pick<BalancerQueries, "ask">,
+  nodes: readonly string[],
+  informants: readonly string[],
+  rounds = 1,
+): Promise<Marks[]> {
+  const targets = informants.slice(0, INFORMANTS_MAX);
+  const all: Marks[] = [];
+  for (const names of targets.length > 0 ? groupsOf(nodes, NAMES_BYTES) : []) {
+    const { answers } = await ask(cluster, askMarks(names), {
+      targets,
+      rounds,
+    });
+    all.push(...answers.values());
+  }
+  return all;
+}
+
 /** Returns the names of the live members. */
 export function aliveIn(members: Listed): string[] {
   return members.filter(({ status }) => status === "alive")
@@ -69,7 +104,8 @@ export async function expectedMembers(
 }
 
 export class DrainCluster implements BalancerQueries {
-  #answerMs = ANSWER_MS_MIN;
+  /** The timeouts of the members that have missed one, ms. */
+  readonly #answerMs = new Map<string, number>();
   /** The members that have left and are not expected back. */
   readonly #longGone = new Set<string>();
   /** Becomes false once our agent fails to report which members have left recently. */
@@ -125,25 +161,31 @@ export class DrainCluster implements BalancerQueries {
     request: RolloutRequest,
     options: MemberQueryOptions,
   ): Promise<MemberResponses<RolloutAnswer>> {
+    const { targets } = options;
+    const timeoutMs = options.timeoutMs ?? targets.reduce(
+      (ms, node) => Math.max(ms, this.#answerMs.get(node) ?? 0),
+      ANSWER_MS_MIN,
+    );
     const replies = await queryMembers(
       this.client,
       ROLLOUT,
       this.named(request),
-      { timeoutMs: this.#answerMs, ...options },
+      { ...options, timeoutMs },
     );
-    const isSlow = options.targets.some((node) =>
-      !replies.acks.has(node) && !replies.answers.has(node)
-    );
-    this.#answerMs = isSlow
-      ? Math.min(this.#answerMs * 2, ANSWER_MS_MAX)
-      : ANSWER_MS_MIN;
+    for (const node of targets.filter((each) => !replies.answers.has(each))) {
+      const ms = this.#answerMs.get(node) ?? ANSWER_MS_MIN;
+      this.#answerMs.set(node, Math.min(ms * 2, ANSWER_MS_MAX));
+    }
     return replies;
   }
 
   protected named(request: RolloutRequest): RolloutRequest {
-    // `begin` has the name in its plan, and no space to repeat it.
-    return this.name === "" || request.do === "begin"
-      ? request
-      : { ...request, name: this.name };
+    // `begin` has the name in its plan, and needs all its space for the payload.
+    const { name } = this;
+    return request.do === "begin" ? request : {
+      ...request,
+      ...(name !== "" && { name }),
+      capability: OWN_CAPABILITY,
+    };
   }
 }

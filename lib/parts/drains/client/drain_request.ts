@@ -3,6 +3,7 @@
  * this code, and so its warnings. `drained_member.ts` is the side that answers.
  */
 
+import type { RpcClient } from "../../../api/rpc_client.ts";
 import { suggestionFor } from "../../../kit/nearest.ts";
 import type { RpcStats } from "../../../rpc/protocol.ts";
 import type { RpcTagChanges } from "../../../rpc/requests.ts";
@@ -14,20 +15,26 @@ import {
   viewMemberOf,
 } from "../../../views/member.ts";
 import { queryMembers, type QuerySender } from "../../query_members.ts";
-import { DRAIN, DRAIN_REASON_QUERY, ROLLOUT } from "../../query_definitions.ts";
+import { DRAIN, DRAIN_REASON_QUERY } from "../../query_definitions.ts";
 import {
   DRAIN_DONE,
-  DRAIN_NOT_ALLOWED,
   drainChanges,
   type DrainReport,
   drainReportOf,
 } from "../report.ts";
 import { Balancers } from "./balancers.ts";
-import { aliveIn } from "./cluster.ts";
-import { type Coverage, listsText } from "./wording.ts";
+import { aliveIn, DrainCluster } from "./cluster.ts";
+import { explainSilence } from "./silence.ts";
+import {
+  absenceText,
+  connectionsText,
+  type Coverage,
+  listsText,
+  type OpenConnections,
+} from "./wording.ts";
 import { groupThatNeeds } from "./group_in_need.ts";
 
-export { uncoveredNotes } from "./wording.ts";
+export { connectionsText, uncoveredNotes } from "./wording.ts";
 
 /** Timeout for the answer of another member, which first broadcasts its new tags, ms. */
 export const DRAIN_MS_MAX = 10_000;
@@ -43,7 +50,7 @@ export interface DrainClient extends QuerySender {
 
 /** Another member has not confirmed a change of its drain. */
 export class DrainError extends Error {
-  /** @param kind `unsupported` if it acknowledged the query without answering, as HashiCorp's do */
+  /** @param kind `unsupported` if it runs HashiCorp's agent, or is an embedded node */
   constructor(
     readonly kind: "notAllowed" | "unsupported" | "silent" | "failed",
     message: string,
@@ -72,6 +79,10 @@ export interface DrainOutcome {
   readonly warnings: readonly string[];
   /** Present if the load balancers have confirmed the change. */
   readonly coverage?: Coverage;
+  /** The connections that have outlasted the wait after a drain. */
+  readonly open?: OpenConnections;
+  /** The agents with load balancers that are down, and have missed the end of the drain. */
+  readonly absent?: readonly string[];
 }
 
 /**
@@ -111,7 +122,7 @@ export async function setDrain(
   const critical = isDraining ? [] : await criticalChecks(client, node);
   const report = node === own
     ? await drainOwn(client, order, stats.get("tags")?.has(DRAIN_REASON_TAG))
-    : await drainOther(client, node, order);
+    : await drainOther(client, own, order);
   const warnings = report === undefined ? [] : drainWarnings(report, true);
   if (report === undefined && isDraining) {
     const cause = node === own
@@ -165,7 +176,7 @@ export async function changesDrain(
   const { isByOperator = true, rollout } =
     (member.name === own
       ? reportIn(stats)
-      : await askForReport(client, member.name, "", 1)) ?? {};
+      : await askForReport(client, member.name)) ?? {};
   if (!isDraining) return isByOperator || rollout === undefined;
   return !isByOperator ||
     (reason !== "" && reason !== member.tags.get(DRAIN_REASON_TAG));
@@ -176,7 +187,7 @@ export async function refusesDrains(
   client: DrainClient,
   node: string,
 ): Promise<boolean> {
-  return (await askForReport(client, node, "", 1))?.isAllowed === false;
+  return (await askForReport(client, node))?.isAllowed === false;
 }
 
 /**
@@ -191,17 +202,26 @@ export async function drainStorageOf(
   const stats = await client.stats();
   const report = node === stats.get("agent")?.get("name")
     ? reportIn(stats)
-    : await askForReport(client, node, "", 1);
+    : await askForReport(client, node);
   return report?.storage;
 }
 
 /** Describes the outcome of a drain, or of its end, in one line without a period. */
 export function outcomeText(
-  { node, isHeldByRollout, isUnhealthy, temporary, coverage }: DrainOutcome,
+  outcome: DrainOutcome,
   isDraining: boolean,
 ): string {
+  const { isHeldByRollout, isUnhealthy, temporary, coverage, open, absent } =
+    outcome;
+  const node = oneLine(outcome.node);
+  if (absent) return `${node} is no longer drained, but ${absenceText(absent)}`;
   const lists = listsText(coverage?.lists ?? []);
   const until = temporary === undefined ? "" : " until its agent stops";
+  if (open) {
+    return `${node} is drained${until}, but can still get requests over ${
+      connectionsText(open)
+    }`;
+  }
   const result = isDraining
     ? lists !== ""
       ? `gets no new traffic from ${lists}${until}`
@@ -213,7 +233,7 @@ export function outcomeText(
     : isUnhealthy || coverage === undefined
     ? "is no longer drained"
     : `gets traffic again${lists && ` from ${lists}`}`;
-  return `${oneLine(node)} ${result}`;
+  return `${node} ${result}`;
 }
 
 async function listMembers(client: DrainClient): Promise<ViewMember[]> {
@@ -267,20 +287,8 @@ async function groupThatLoses(
   if (member === undefined || member.service.isDraining) return undefined;
   const byTags = await groupThatNeeds(node, members);
   if (byTags !== undefined || !asksBalancers) return byTags;
-  const balancers = new Balancers(
-    {
-      members: () => Promise.resolve(members),
-      recentlyLeft: (names) => Promise.resolve(names),
-      ask: (request, options) =>
-        queryMembers(
-          client,
-          ROLLOUT,
-          { ...request, name: DRAIN.name },
-          { ...options, timeoutMs: REPORT_MS_MAX },
-        ),
-    },
-    { isAwaited: () => false },
-  );
+  const cluster = new DrainCluster(client as RpcClient, DRAIN.name);
+  const balancers = new Balancers(cluster, { isAwaited: () => false });
   try {
     await balancers.refreshDown(aliveIn(members));
     return await groupThatNeeds(node, members, balancers);
@@ -359,8 +367,8 @@ async function drainOwn(
 /** Asks another member to change its drain, and then sends the reason and asks for its report. */
 async function drainOther(
   client: DrainClient,
-  node: string,
-  { isDraining, reason }: DrainRequest,
+  own: string,
+  { node = own, isDraining, reason }: DrainRequest,
 ): Promise<DrainReport | undefined> {
   const targets = [node];
   const options = { targets, timeoutMs: DRAIN_MS_MAX };
@@ -372,7 +380,13 @@ async function drainOther(
   );
   const answer = answers.get(node);
   if (answer === undefined) {
-    if (acks.has(node)) {
+    const cluster = new DrainCluster(client as RpcClient, DRAIN.name);
+    const { foreign } = await explainSilence(
+      cluster,
+      [...acks],
+      new Map([[own, {}]]),
+    );
+    if (foreign.has(node)) {
       const message = `${node}: its agent does not know this request`;
       throw new DrainError("unsupported", message);
     }
@@ -385,20 +399,21 @@ async function drainOther(
       );
   }
   if (answer !== DRAIN_DONE) {
-    const kind = answer === DRAIN_NOT_ALLOWED ? "notAllowed" : "failed";
+    const report = await askForReport(client, node, "", DRAIN_MS_MAX);
+    const kind = report?.isAllowed === false ? "notAllowed" : "failed";
     throw new DrainError(kind, oneLine(`${node}: ${answer}`));
   }
-  return await askForReport(client, node, reason, 2);
+  return await askForReport(client, node, reason, DRAIN_MS_MAX);
 }
 
 /** Sends the reason for a drain, unless it is empty, and asks for the member's report. */
 async function askForReport(
   client: DrainClient,
   node: string,
-  reason: string,
-  rounds: number,
+  reason = "",
+  timeoutMs = REPORT_MS_MAX,
 ): Promise<DrainReport | undefined> {
-  const options = { targets: [node], rounds, timeoutMs: REPORT_MS_MAX };
+  const options = { targets: [node], timeoutMs };
   try {
     return (await queryMembers(client, DRAIN_REASON_QUERY, reason, options))
       .answers.get(node);

@@ -2,7 +2,7 @@
  * `serf drain -wait`: drains one member as a rollout does, or ends its drain. The dashboard's
  * actions run this code too, inside the agent.
  *
- *     another server? ──▶ drain ──▶ all load balancers confirm
+ *     another server? ──▶ drain ──▶ all load balancers confirm ──▶ their open connections end
  *                                     └──no other server any more──▶ undo
  */
 
@@ -35,9 +35,19 @@ import {
   pollBalancers,
   waitedText,
 } from "./verdict.ts";
-import { absenceText, unconfirmedText } from "./wording.ts";
+import {
+  absenceText,
+  connectionsText,
+  type OpenConnections,
+  unconfirmedText,
+} from "./wording.ts";
 
 export { BalancerError, LastServerError, OperationError };
+
+/** How long a drain waits for open connections by default, ms. */
+export const CONNECTIONS_MS = 60_000;
+/** How long a load balancer may take to close them, ms. */
+const CLOSE_MS = 3_000;
 
 /** The member's agent cannot store its drain, so a restart would give it traffic again. */
 export class TemporaryDrainError extends OperationError {
@@ -54,6 +64,10 @@ export interface DrainWaitOptions {
   readonly acceptsTemporary: boolean;
   /** The agents whose load balancers count for nothing. */
   readonly ignoredBalancers?: readonly string[];
+  /** How long to wait for open connections, ms. The default is `CONNECTIONS_MS`. */
+  readonly timeoutMs?: number;
+  /** Whether the load balancers then close those that remain. */
+  readonly closes?: boolean;
   /** Gets the reason each time that the command has to wait. */
   onWait(reason: string): void;
 }
@@ -79,13 +93,12 @@ export async function previewDrain(
   ]);
   const isTemporary = storage !== undefined;
   const group = await checks.groupInNeed();
-  const absent = isDraining ? await checks.balancers.absent() : [];
+  const absent = await checks.balancers.absent();
+  const doubt = isDraining ? ", and the drain cannot be confirmed" : "";
   const warnings = [
-    ...absent.length === 0
-      ? []
-      : [oneLine(`${absenceText(absent)}, and the drain cannot be confirmed`)],
+    ...absent.length === 0 ? [] : [oneLine(absenceText(absent) + doubt)],
     ...isTemporary ? [temporaryText(node, storage)] : [],
-    ...await checks.warnings(isDraining),
+    ...await checks.warnings(),
   ];
   if (group === undefined) {
     return { isLastServer: false, isTemporary, warnings };
@@ -132,8 +145,10 @@ function temporaryText(node: string, storage: string): string {
 export async function drainAndWait(
   client: DrainClient,
   order: DrainRequest,
-  { isForced, acceptsTemporary, ignoredBalancers, onWait }: DrainWaitOptions,
+  options: DrainWaitOptions,
 ): Promise<DrainOutcome> {
+  const { isForced, acceptsTemporary, ignoredBalancers, onWait } = options;
+  const { timeoutMs = CONNECTIONS_MS, closes = false } = options;
   const { isDraining } = order;
   const node = order.node ??
     (await client.stats()).get("agent")?.get("name") ?? "";
@@ -180,9 +195,7 @@ export async function drainAndWait(
     );
   // The tag of another member may still be on its way.
   let hasArrived = !await lacksDrain();
-  const late = await pollBalancers(async () => {
-    let wait = await check([node]) ??
-      (isDraining ? undefined : await criticalWait(cluster, node));
+  const requireDrain = async (wait: BalancerWait | undefined) => {
     if (!await lacksDrain()) hasArrived = true;
     else if (hasArrived) {
       throw new OperationError(
@@ -194,13 +207,19 @@ export async function drainAndWait(
     if (group === undefined) return wait;
     await setDrain(client, { node, isDraining: false, reason: "" });
     throw refusal(group);
-  });
+  };
+  const late = await pollBalancers(async () =>
+    await requireDrain(
+      await check([node]) ??
+        (isDraining ? undefined : await criticalWait(cluster, node)),
+    )
+  );
   if (!hasArrived) {
     throw new OperationError(
       `${node} has accepted the drain, but this agent does not see it. Somebody may have undone it`,
     );
   }
-  if (late !== undefined) {
+  if (late !== undefined && (isDraining || !late.areAbsent)) {
     const waited = waitedText(late);
     throw new BalancerError(
       `${node} is ${isDraining ? "drained" : "no longer drained"}, ` +
@@ -215,12 +234,31 @@ export async function drainAndWait(
       temporary.storage,
     );
   }
+  const awaitConnections = (limitMs: number, closes: boolean) =>
+    pollUntilClear(limitMs, async (): Promise<OpenConnections | undefined> => {
+      const open = await balancers.openConnections([node], closes);
+      if (open) await requireDrain({ is: "wait", text: connectionsText(open) });
+      return open;
+    });
+  let open = await awaitConnections(timeoutMs, false);
+  if (open && closes) open = await awaitConnections(CLOSE_MS, true);
+  const uncounted = closes ? balancers.uncounted : [];
   const warnings = [
     // The caller has accepted that, and the result says it.
     ...outcome.warnings.filter((text) => text !== temporary?.warning),
-    ...await checks.warnings(isDraining),
+    ...await checks.warnings(),
+    ...uncounted.map((agent) =>
+      oneLine(`the agent of ${agent} is too old to close connections`)
+    ),
   ];
-  return { ...outcome, warnings, coverage: balancers.coverage };
+  const absent = isDraining ? [] : late?.agents ?? await balancers.absent();
+  return {
+    ...outcome,
+    warnings,
+    coverage: balancers.coverage,
+    ...(open && { open }),
+    ...(absent.length > 0 && { absent }),
+  };
 }
 
 interface DrainChecks {
@@ -231,7 +269,7 @@ interface DrainChecks {
   /** Like `groupInNeed`, for a member that the command has drained. */
   groupInNeedAfterDrain(): Promise<string | undefined>;
   /** The warnings of the load balancers so far, and of those that cannot be asked. */
-  warnings(isDraining: boolean): Promise<string[]>;
+  warnings(): Promise<string[]>;
 }
 
 /** @param protectsLast whether `groupInNeed` looks for a group at all */
@@ -274,10 +312,10 @@ async function beginChecks(
       const needed = await balancers.neededServer([node], false);
       return needed && listText(needed);
     },
-    async warnings(isDraining) {
+    async warnings() {
       const role = member === undefined ? "" : roleOfMember(member);
       const absent = await balancers
-        .unconfirmed(await absentOutside(cluster, role), isDraining);
+        .unconfirmed(await absentOutside(cluster, role));
       return absent.length === 0
         ? warnings
         : [...warnings, oneLine(unconfirmedText(absent))];

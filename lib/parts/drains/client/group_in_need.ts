@@ -2,7 +2,7 @@
 
 import { OperationError } from "../../../operations/error.ts";
 import { roleOfMember, type ViewMember } from "../../../views/member.ts";
-import { isLastOfRole, type NeededServer } from "../last_server.ts";
+import { hasPort, isLastOfRole, type NeededServer } from "../last_server.ts";
 import type { Balancers } from "./balancers.ts";
 
 /** The next step of a drain or a rollout would leave no server. `-force` overrides it. */
@@ -36,7 +36,9 @@ export async function groupThatNeeds(
   const member = members.find(({ name }) => name === node);
   const down = balancers?.down ?? new Set();
   if (member && !wasDown && isLastOfRole(member, members, down)) {
-    return roleText(roleOfMember(member));
+    const isUsed = hasPort(member) ||
+      (await balancers?.unused([member]))?.length === 0;
+    if (isUsed) return roleText(roleOfMember(member));
   }
   const needed = await balancers?.neededServer([node], true, reserves);
   return needed && listText(needed);

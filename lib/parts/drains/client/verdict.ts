@@ -37,11 +37,10 @@ export class BalancerError extends OperationError {
 }
 
 /**
- * Judges an agent's answer. The first row that applies decides.
+ * Judges an agent's answer. The first row that applies decides. `silence.ts` judges the lack of one.
  *
  * | The agent                                          | Verdict |
  * | -------------------------------------------------- | ------- |
- * | does not answer                                    | wait    |
  * | has lost a plug-in that was late                   | fail    |
  * | has no plug-ins, or all have followed              | pass    |
  * | has a load balancer that needs a person to follow  | fail    |
@@ -51,14 +50,11 @@ export class BalancerError extends OperationError {
  */
 export function verdictOf(
   agent: string,
-  answer: Progress | undefined,
+  answer: Progress,
   isDraining: boolean,
   owed = 0,
 ): BalancerWait | { readonly is: "pass" } {
   const agents = [agent];
-  if (answer === undefined) {
-    return { is: "wait", text: `${agent} does not answer`, agents };
-  }
   const { plugins, isStuck, text, balancers, checkTimes } = answer;
   if (balancers < owed) {
     return {

@@ -19,6 +19,13 @@ export interface Coverage {
   readonly ignored: readonly string[];
 }
 
+/** Connections that can still carry new requests to a drained member. */
+export interface OpenConnections {
+  readonly count: number;
+  /** The agents whose load balancers have them. */
+  readonly agents: readonly string[];
+}
+
 /** The most lists that a text names; the others are counted. */
 const LISTS_MAX = 4;
 
@@ -40,6 +47,13 @@ export function uncoveredNotes({ unmanaged, ignored }: Coverage): string[] {
     ],
     ...ignored.length === 0 ? [] : [`Not asked: ${shortList(ignored)}`],
   ];
+}
+
+/** Names connections: "3 open connections at lb1, lb2". */
+export function connectionsText({ count, agents }: OpenConnections): string {
+  return `${count} open connection${count === 1 ? "" : "s"} at ${
+    shortList(agents)
+  }`;
 }
 
 /** Says that these agents are down, and why that matters. */

@@ -2,7 +2,6 @@
 
 import { shortList } from "../../../kit/visible.ts";
 import { OperationError } from "../../../operations/error.ts";
-import { ABORTED_TEXT, OVERTAKEN_TEXT } from "../state_machine.ts";
 import type {
   RolloutAnswer,
   RolloutMemberState,
@@ -41,10 +40,15 @@ export class AbortedError extends OperationError {}
 export class OvertakenError extends OperationError {}
 
 /** Converts a member's refusal of a request that needs the lease. */
-export function refusalError(node: string, refused: string): OperationError {
+export function refusalError(
+  node: string,
+  { refused = "", capability, code }: RolloutAnswer,
+): OperationError {
   const text = `${node}: ${refused}`;
-  if (refused === ABORTED_TEXT) return new AbortedError(text);
-  if (refused.startsWith(OVERTAKEN_TEXT)) return new OvertakenError(text);
+  // 0.3.0 sends only the text.
+  if (!capability) code = /^this rollout was (\w+)/.exec(refused)?.[1];
+  if (code === "aborted") return new AbortedError(text);
+  if (code === "overtaken") return new OvertakenError(text);
   return new OperationError(text);
 }
 

@@ -17,11 +17,12 @@ import {
   UNVERIFIED,
   unverifiedMembers,
 } from "./state.ts";
+import { explainSilence, silenceText } from "../../drains/client/silence.ts";
 import { OperationError } from "../../../operations/error.ts";
 
-/** A member that sends only acks in this many rounds is assumed to run HashiCorp's agent. */
+/** How often we ask a member whose answer is not required. */
 const ROUNDS = 3;
-/** How long we keep asking a required member that does not even send an ack, ms. */
+/** How long we keep asking a member whose answer is required, ms. */
 const REACH_MS = 30_000;
 
 /** The states that a note can have, in the order in which they follow each other. */
@@ -94,11 +95,11 @@ export async function readRollout(
 ): Promise<Rollout> {
   const { id, plan, answers, begunMs } = found;
   const selected = await currentMembers(cluster, found);
-  const hashicorp = selected.filter((node) => !answers.has(node));
-  const notes = await recallStates(cluster, id, hashicorp, [...answers.keys()]);
+  const silent = selected.filter((node) => !answers.has(node));
+  const notes = await recallStates(cluster, id, silent, [...answers.keys()]);
   const reportOf = (node: string): MemberReport => {
     const answer = answers.get(node);
-    if (answer === undefined) return notedReport(notes.get(node) ?? "waiting");
+    if (answer === undefined) return notedReport(notes.get(node));
     const text = "was away when the rollout began, or has restarted since";
     return answer.id === id ? answer : { state: "unknown", text };
   };
@@ -138,7 +139,7 @@ export function goneCount(
 /**
  * Sends a request to all live members, and repeats it while some have not answered.
  *
- * @param needed the members that must at least send an ack
+ * @param needed the members that must answer, unless they are foreign (`drains/client/silence.ts`)
  * @throws {OperationError} if one of them has not within `REACH_MS`
  */
 export async function queryAllMembers(
@@ -146,26 +147,26 @@ export async function queryAllMembers(
   request: RolloutRequest,
   needed: readonly string[],
 ): Promise<ReadonlyMap<string, RolloutAnswer>> {
-  let silent = await cluster.alive();
-  const acks = new Set<string>();
+  let silent = new Set(await cluster.alive());
   const answers = new Map<string, RolloutAnswer>();
   const endMs = cluster.now() + REACH_MS;
-  let unreached = needed;
-  for (let round = 0; silent.length > 0; round++) {
-    if (round >= ROUNDS && (unreached.length === 0 || cluster.now() >= endMs)) {
+  let unreached = new Set(needed);
+  for (let round = 0; silent.size > 0; round++) {
+    if (round >= ROUNDS && (unreached.size === 0 || cluster.now() >= endMs)) {
       break;
     }
     const replies = await cluster.ask(request, {
-      targets: silent,
+      targets: [...silent],
       broadcast: "always",
     });
-    for (const node of replies.acks) acks.add(node);
     for (const [node, answer] of replies.answers) answers.set(node, answer);
-    silent = silent.filter((node) => !answers.has(node));
-    unreached = needed.filter((node) => !acks.has(node) && !answers.has(node));
+    silent = silent.difference(answers);
+    const { foreign } = await explainSilence(cluster, [...silent], answers);
+    silent = silent.difference(foreign);
+    unreached = unreached.difference(answers).difference(foreign);
   }
-  if (unreached.length === 0) return answers;
-  throw new OperationError(`No answer from ${unreached.join(", ")}`);
+  if (unreached.size === 0) return answers;
+  throw new OperationError(silenceText([...unreached], answers));
 }
 
 /** The space for names in a message that also has their states, bytes. */
@@ -212,8 +213,14 @@ export async function recallStates(
   return known;
 }
 
-/** Converts a note into a report. A handler noted as `running` may have finished since. */
-export function notedReport(state: RolloutMemberState): MemberReport {
+/**
+ * Converts the note about a silent member into a report. A handler noted as `running` may have finished
+ * since. Foreign members have a note, so a member without one may have been deployed.
+ */
+export function notedReport(
+  state: RolloutMemberState = "unknown",
+): MemberReport {
+  if (state === "unknown") return { state, text: "it does not answer" };
   return state === "running"
     ? { state: "unknown", text: "its answer was not seen" }
     : { state };
@@ -236,13 +243,7 @@ export async function abortRollouts(
   const reports = new Map<string, MemberReport>();
   for (const node of alive) {
     const answer = answers.get(node);
-    const state = latest.get(node)?.state;
-    if (answer !== undefined) {
-      if (answer.id !== "") reports.set(node, answer);
-    } else if (state === "draining" || state === "running") {
-      const text = "its agent cannot abort; end the handler at the member";
-      reports.set(node, { state, text });
-    }
+    if (answer?.id) reports.set(node, answer);
   }
   // All members remember a rollout, so drop the members that its tags do not select.
   const waiting = [...answers.values()].find(({ id, state }) =>

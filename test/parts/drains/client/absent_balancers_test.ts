@@ -77,7 +77,19 @@ for (const signal of ["SIGKILL", "SIGINT"] as const) {
       const [code, text] = await drain(w1, "-ignore-balancer=lb2", "w2");
       assert.equal(code, 1);
       assert.match(text, /w2 is the last available server/);
-      assert.equal((await drain(w1, "-undo"))[0], 0);
+      const undo = await w1.serf("drain", "-wait", "-undo");
+      assert.deepEqual(
+        [undo.code, undo.stdout],
+        [
+          3,
+          "w1 is no longer drained, but the agent of lb2 is down, so its load balancer has the old list\n",
+        ],
+      );
+      assert.match(
+        undo.stderr,
+        /^Start the agent of lb2\n.* -ignore-balancer=lb2 /,
+      );
+      assert.equal((await drain(w1, "-undo", "-ignore-balancer=lb2"))[0], 0);
 
       await w1.serf("force-leave", "lb2");
       assert.deepEqual(await drain(w1), [

@@ -6,7 +6,13 @@ import { otherServerMs } from "../../../../lib/parts/drains/client/group_in_need
 import type { Progress } from "../../../../lib/parts/drains/questions.ts";
 
 function hasDown(server: string): Progress {
-  return { hasLists: true, balancers: 1, plugins: "ready", down: [server] };
+  return {
+    hasLists: true,
+    balancers: 1,
+    plugins: "ready",
+    down: [server],
+    capability: 1,
+  };
 }
 
 function listing(
@@ -44,8 +50,8 @@ Deno.test("an agent that has ever answered is not taken for HashiCorp's", async 
   const answers = new Map([["lb", hasDown("w1")]]);
   const balancers = new Balancers(
     {
-      ...listing(() => ["lb", "theirs"]),
-      ask: () => Promise.resolve({ acks: new Set(["lb", "theirs"]), answers }),
+      ...listing(() => ["lb"]),
+      ask: () => Promise.resolve({ acks: new Set(["lb"]), answers }),
     },
     { isAwaited: () => true },
   );
@@ -123,5 +129,5 @@ Deno.test("an answer of another form confirms nothing", async () => {
     },
     { isAwaited: () => true },
   ).check(true);
-  assert.equal((await check(["w2"]))?.text, "lb does not answer");
+  assert.deepEqual((await check(["w2"]))?.agents, ["lb"]);
 });

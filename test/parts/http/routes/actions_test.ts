@@ -113,8 +113,10 @@ Deno.test("only a warning that the caller has not accepted stops an action", asy
   assert.deepEqual((await post("n1", "drain", warnings)).facts, [200, true, 2]);
   assert.deepEqual((await post("n1", "undo")).facts, [200, false, 2]);
   const unasked = await post("n1", "drain");
-  assert.deepEqual(unasked.facts, [200, true, 2]);
-  assert.match(unasked.warnings[0], /was the last server/);
+  assert.deepEqual(unasked.facts, [409, false, 2]);
+  const forced = await post("n1", "drain", unasked.warnings);
+  assert.deepEqual(forced.facts, [200, true, 2]);
+  assert.match(forced.warnings[0], /was the last server/);
 
   const kept = await post("n2", "forget", []);
   assert.deepEqual(kept.facts, [409, true, 2]);

@@ -167,8 +167,9 @@ const CASES: Readonly<Record<string, Case>> = {
   "it stops for an agent that does not even acknowledge":
     { drainMs, on: { start: set("b1", { isCutOff: true }) },
       story: ": waiting waiting", says: /b1 does not answer$/ },
-  "an agent that only ever acknowledges has no load balancer":
-    { drainMs: 20_000, on: { start: says("b1", "check", null) }, story: "n0, n1: ok ok" },
+  "an agent of ours that only ever acknowledges may have a load balancer":
+    { drainMs: 20_000, on: { start: says("b1", "check", null) },
+      story: ": waiting waiting", says: /because b1 does not answer$/ },
   "the next wave waits until the load balancer uses the last one again":
     { drainMs, on: { n0: says("b1", '["n0"],"isDraining":false', { plugins: "late" }) },
       story: "n0: ok waiting", says: /not applied the end of the drain/ },
@@ -258,7 +259,10 @@ const CASES: Readonly<Record<string, Case>> = {
   "a member that is silent about its checks has not failed":
     { on: { start: [works(), says("n0", "recheck", null)] }, story: "n0, n1: ok ok" },
   "a refusal to repeat the checks stops it":
-    { on: { start: [works(), says("n0", "recheck", { refused: "this rollout was aborted" })] },
+    { on: { start: [works(), says("n0", "recheck", { refused: "no", code: "aborted" })] },
+      story: "n0: ok waiting", says: /; wasAborted$/ },
+  "a refusal of 0.3.0 has no code":
+    { on: { start: [works(), says("n0", "recheck", { refused: "this rollout was aborted", capability: 0 })] },
       story: "n0: ok waiting", says: /; wasAborted$/ },
   "a member may stay as unhealthy as it was":
     { members: "sick web web",
@@ -318,9 +322,10 @@ const CASES: Readonly<Record<string, Case>> = {
     { settleMs, next: "resume", on: { "30s": kill }, story: "n0, 30s, resume, 30s, n1: ok ok" },
   "a resume does not deploy a silent member like HashiCorp's agent":
     { next: "resume", on: { "1s": kill, end: says("n1", "", null) }, settleMs: 1_000,
-      story: "n0, 1s, resume: ok unknown", says: /1 failed$/ },
+      story: "n0, 1s, resume: ", says: /^n1 does not answer$/ },
   "resumes do not repeat a member that was taken for HashiCorp's agent":
-    { next: "resume resume", on: { start: says("n0", "", null), end: says("n0", "", {}) },
+    { next: "resume resume",
+      on: { start: [says("n0", "", null), says("b1", "asksMarks", { foreign: ["n0"] })], end: says("n0", "", {}) },
       story: "n0, n1, resume, resume: ok ok", says: /^deployed without checks, .*: n0$/ },
   "a resume does not repeat HashiCorp's agent where it has failed":
     { members: "hashicorp bare", next: "resume", on: { start: breaks("n0") },
@@ -335,7 +340,7 @@ const CASES: Readonly<Record<string, Case>> = {
     { members: "hashicorp", on: { start: says("b1", "note", null) },
       story: ": ", says: /^No member answers any more$/ },
   "it does not begin with HashiCorp's agents alone":
-    { members: "hashicorp", on: { start: crash("b1") }, story: ": ", says: /^No member can store/ },
+    { members: "hashicorp", on: { start: crash("b1") }, story: ": ", says: /^n0 does not answer, and .* HashiCorp's$/ },
 };
 
 /** Plays a case, and returns the cluster, the story and what the commands have said. */
@@ -482,7 +487,7 @@ Deno.test("the status has the noted states of HashiCorp's agents, and no stale o
   assert.ok(connection.now() - startMs < 30_000, "an ack ends the wait");
 });
 
-Deno.test("an abort reports the selected members, also those that cannot abort", async () => {
+Deno.test("an abort reports the selected members, and fails for one that only acknowledges it", async () => {
   const [cluster] = await play({
     members: "web web web db",
     where: { role: "web" },
@@ -492,13 +497,10 @@ Deno.test("an abort reports the selected members, also those that cannot abort",
   });
   const abort = () =>
     statesOf(cluster, abortRollouts(cluster.connect(), "deploy"));
-  cluster.set("n0", {
-    says: (asked) => asked.do === "abort" ? null : { state: "running" },
-  });
+  cluster.set("n0", { says: () => ({ state: "running" }) });
   cluster.set("n1", { says: () => ({ state: "failed" }) });
   assert.equal(await abort(), "n0 running,n1 failed,n2 waiting");
-  cluster.set("n0", { says: () => false });
   assert.equal(await abort(), "");
-  cluster.loss = 1;
-  await assert.rejects(abort(), /No answer from/);
+  cluster.set("n0", { says: () => null });
+  await assert.rejects(abort(), { message: "n0 does not answer" });
 });

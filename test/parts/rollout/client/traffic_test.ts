@@ -21,7 +21,8 @@ const WEB: Tags = { role: "web", port: "80" };
 const DRAINED: Tags = { ...WEB, drain: "yes" };
 /** If a member has this, all servers get a check, and its own always fails. */
 const UNHEALTHY: Tags = { ...WEB };
-const DB: Tags = { role: "db" };
+const DB: Tags = { role: "db", port: "5432" };
+const WORKER: Tags = { role: "db" };
 
 const PLAIN = [
   "rollout",
@@ -145,6 +146,11 @@ const CASES: Readonly<Record<string, Case>> = {
     tags: [WEB, WEB, WEB],
     args: [...DRAINING, "-batch=2", "-where=name=n[01]"],
     waves: "n0 n1",
+  },
+  "a member without a port is not the last server": {
+    tags: [WORKER, { ...WORKER, drain: "yes" }],
+    args: DRAINING,
+    waves: "n1, n0",
   },
   "the only member of a role causes a warning": {
     tags: [DB, WEB, WEB],
