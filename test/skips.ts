@@ -20,9 +20,10 @@ export async function allowedSkips(): Promise<AllowedSkip[]> {
     // It takes minutes, and belongs to `deno task lab faults`.
     { test: "suspended for 60 s" },
   ];
-  // Debian does not have this program.
+  // Debian does not have these programs.
   const fromConda: AllowedSkip[] = [
     { test: "Traefik follows the cluster", program: "traefik" },
+    { test: "new nginx:", program: "nginx>=1.27.4" },
   ];
   return await hasMicromamba() ? always : [...always, ...fromConda];
 }

@@ -9,12 +9,12 @@
  */
 
 import { homedir } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter, join, resolve } from "node:path";
 
 interface Program {
   /** Its package in Debian; absent if only conda-forge has it, under the name of the program. */
   readonly debian?: string;
-  /** The file that shows that it is installed, if it is no program on the `PATH`. */
+  /** The file that shows that it is installed, if it is no program on the `PATH`. It may be relative to `CONDA_FOLDER`. */
   readonly file?: string;
   /** What the tests use it for; shown after its name. */
   readonly use: string;
@@ -185,6 +185,11 @@ const PROGRAMS = {
   nginx: {
     debian: "nginx-light",
     use: "a load balancer that follows the members",
+    isInstalled: true,
+  },
+  "nginx>=1.27.4": {
+    file: "sbin/nginx",
+    use: "directives that Debian's nginx lacks",
     isInstalled: true,
   },
   keepalived: {
@@ -389,17 +394,17 @@ export function addFoldersOfRoot(): void {
 
 /** The file of a program; its name if there is none. */
 export function pathOf(program: ProgramName): string {
-  return pathsOf(program, foldersOnPath()).find(isFile) ?? program;
+  return pathsOf(program, foldersFor(program)).find(isFile) ?? program;
 }
 
 /** Whether tests can run a program. */
 export function has(program: ProgramName): boolean {
   const { file }: Program = PROGRAMS[program];
-  if (file !== undefined) return isFile(file);
+  if (file !== undefined) return isFile(resolve(CONDA_FOLDER, file));
   // The tests take HashiCorp's serf from here, if it is set.
   const oracle = program === "serf" ? Deno.env.get("SERF_ORACLE") : undefined;
   if (oracle?.includes("/")) return isFile(oracle);
-  return pathsOf(oracle ?? program, foldersOnPath()).some(isFile);
+  return pathsOf(oracle ?? program, foldersFor(program)).some(isFile);
 }
 
 /** `usual` are the programs that a full run installs on any machine; `all` adds the others. */
@@ -439,10 +444,11 @@ export function debianOf(name: ProgramName): string | undefined {
   return program.debian;
 }
 
-function foldersOnPath(): string[] {
+/** conda-forge's packages bring other programs along, which must not stand in for Debian's. */
+function foldersFor(program: ProgramName): string[] {
   return [
     ...(Deno.env.get("PATH") ?? "").split(delimiter),
-    join(CONDA_FOLDER, "bin"),
+    ...(debianOf(program) === undefined ? [join(CONDA_FOLDER, "bin")] : []),
   ];
 }
 
