@@ -1,5 +1,6 @@
 /** Small web servers on loopback, and the requests of a client. */
 
+import { utf8Bytes, utf8Text } from "../../../lib/kit/bytes.ts";
 import { PortSource } from "../../tools/e2e/ports.ts";
 
 /** Debian has proxies where only root looks. */
@@ -38,4 +39,30 @@ export async function get(url: string): Promise<string> {
   const response = await fetch(url, { headers: { connection: "close" } });
   const text = await response.text();
   return response.ok ? text : `${response.status}`;
+}
+
+interface Client extends Disposable {
+  /** @returns the name of a server, which must be one letter; or "closed" */
+  get(): Promise<string>;
+}
+
+/** A client that sends all its requests over one connection. */
+export async function connectTo(url: string): Promise<Client> {
+  const { hostname, port } = new URL(url);
+  const conn = await Deno.connect({ hostname, port: Number(port) });
+  const get = async (): Promise<string> => {
+    await conn.write(utf8Bytes("GET / HTTP/1.1\r\nHost: web\r\n\r\n"));
+    const buffer = new Uint8Array(1_000);
+    let text = "";
+    while (!/\r\n\r\n.$/.test(text)) {
+      const count = await conn.read(buffer);
+      if (count === null) return "closed";
+      text += utf8Text(buffer.subarray(0, count));
+    }
+    return text.slice(-1);
+  };
+  return {
+    get: () => get().catch(() => "closed"),
+    [Symbol.dispose]: () => conn[Symbol.dispose](),
+  };
 }

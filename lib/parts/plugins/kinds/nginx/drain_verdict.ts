@@ -10,6 +10,7 @@
 
 import { isLoopbackIp, splitHostPort } from "../../../../kit/address.ts";
 import { oneLine } from "../../../../kit/visible.ts";
+import type { DrainNotes } from "../../lists/drain_notes.ts";
 import type { Endpoint } from "../../lists/server_owners.ts";
 import type { Drain, DrainJudgement } from "../../plugin.ts";
 import type { ListedServer, Neighbours } from "./hand_written.ts";
@@ -21,11 +22,15 @@ const UPGRADE_MS = 10_000;
 export interface DrainedUpstream {
   /** The `port` option. */
   readonly port: string;
-  /** The drained members that our file has. */
-  readonly listed: readonly string[];
+  /** The drained members that our file has, each with its port. */
+  readonly listed: ReadonlyMap<string, number>;
   readonly oldMaster: OldMaster | undefined;
   /** Whether the master in the pid file has active workers. */
   readonly hasWorkers: boolean;
+  /** The workers that are shutting down. */
+  readonly ending: readonly string[];
+  /** For each member, `ending` when it was first seen to be out. Later workers never had it. */
+  readonly oldWorkers: DrainNotes<readonly string[]>;
   /** What the active workers have; `undefined` if nginx does not show its configuration to us. */
   readonly running: Neighbours | undefined;
   /** Reads what a reload would give them; `undefined` if nginx refuses its files. */
@@ -37,7 +42,7 @@ export async function judgeDrain(
   upstream: DrainedUpstream,
 ): Promise<DrainJudgement> {
   const { port, listed, oldMaster, running } = upstream;
-  const [first] = listed;
+  const [first] = listed.keys();
   if (oldMaster !== undefined && first !== undefined) {
     const { pid, upgradeAgeMs } = oldMaster;
     const text =
@@ -60,8 +65,13 @@ export async function judgeDrain(
       !drain.pluginFiles.has(file) &&
       drain.owners.ownerOf(endpointOf(endpoint), port) !== undefined
     );
-    return { unmanaged: others.map(({ upstream }) => `upstream ${upstream}`) };
+    return {
+      unmanaged: others.map(({ upstream }) => `upstream ${upstream}`),
+      open: running.keepsConnections ? countOldWorkers(upstream) : 0,
+    };
   }
+  // The active workers have this line, and will be old workers after the next reload.
+  for (const node of listed.keys()) upstream.oldWorkers.delete(node);
   const staying = await lineIn(
     await upstream.reread() ?? running,
     drain,
@@ -73,6 +83,15 @@ export async function judgeDrain(
         "If that lasts, reload nginx",
     };
   }
+  const text =
+    `the line "server ${staying.name}" of upstream ${staying.upstream}`;
+  if (!("node" in staying)) {
+    return {
+      obstacle:
+        `${text} may lead to any member, because only nginx can resolve it. ` +
+        "If the plug-in has all its servers, delete it and reload nginx",
+    };
+  }
   const { name, node, place } = staying;
   // That plug-in may not have written its file yet.
   if (drain.pluginFiles.has(place.path)) {
@@ -82,23 +101,34 @@ export async function judgeDrain(
       }`,
     };
   }
+  const instance = listed.has(node) ? ` with the port ${staying.port}` : "";
   return {
-    obstacle:
-      `the line "server ${name}" of upstream ${staying.upstream} lists ${
-        oneLine(node)
-      }` +
-      (listed.includes(node)
+    obstacle: `${text} lists ${oneLine(node)}` +
+      (listed.get(node) === staying.port
         ? " too. Delete it and reload nginx, unless 'serf plugin status' there names a step that comes first"
-        : `, which is not in the plug-in's list. Add "down" to it, and reload nginx`),
+        : `${instance}, which is not in the plug-in's list. ` +
+          'Add "down" to it and reload nginx, and restore it in the same way after the drain'),
   };
 }
 
-/** Finds a hand-written line that sends requests to one of the members. */
+/** Counts the old workers that may have one of the members. */
+function countOldWorkers(
+  { listed, ending, oldWorkers }: DrainedUpstream,
+): number {
+  const old = listed.keys().flatMap((node) =>
+    oldWorkers.getOrInsert(node, ending)
+  );
+  return new Set(old).intersection(new Set(ending)).size;
+}
+
+/** Finds a hand-written line that sends requests to one of the members, or may do so. */
 async function lineIn(
-  { listed: lines }: Neighbours,
+  { listed: lines, unresolved }: Neighbours,
   { owners }: Drain,
   { port, listed }: DrainedUpstream,
-): Promise<ListedServer & { readonly node: string } | undefined> {
+): Promise<
+  ListedServer & Endpoint & { readonly node: string } | Neighbours["unresolved"]
+> {
   const open = [...lines].filter(([, { isOff }]) => !isOff)
     .map(([endpoint, line]) => ({ ...line, ...endpointOf(endpoint) }));
   await owners.learn(open);
@@ -107,10 +137,11 @@ async function lineIn(
     if (node === undefined) continue;
     // A backup at localhost is the balancer's own error page, unless the list has the balancer.
     const isErrorPage = line.isBackup && isLoopbackIp(line.ip) &&
-      !listed.includes(node);
+      !listed.has(node);
     if (!isErrorPage) return { ...line, node };
   }
-  return undefined;
+  // It must not stop the drains of all other members, such as databases.
+  return listed.size > 0 ? unresolved : undefined;
 }
 
 function endpointOf(text: string): Endpoint {

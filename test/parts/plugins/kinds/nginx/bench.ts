@@ -14,8 +14,9 @@ export class NginxBench implements AsyncDisposable {
   readonly #listen = this.#web.ports.take("127.0.0.1").text;
   #process: Deno.ChildProcess | undefined;
 
-  static async start(): Promise<NginxBench> {
+  static async start(program = "nginx"): Promise<NginxBench> {
     const bench = new NginxBench();
+    bench.command[0] = program;
     await bench.repair();
     await Deno.writeTextFile(bench.file, "server 127.0.0.1:9 down;\n");
     await bench.run();
@@ -27,10 +28,12 @@ export class NginxBench implements AsyncDisposable {
     const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
       .map((name) => `    ${name}_temp_path ${this.folder}/${name};\n`)
       .join("");
+    // Other builds look for the group `nobody`, which Debian lacks.
+    const user = this.command[0] === "nginx" ? "" : "user root;";
     await Deno.writeTextFile(
       `${this.folder}/nginx.conf`,
       `error_log ${this.folder}/error.log; pid nginx.pid; # ; pid other.pid;
-events {}
+${user}events {}
 http {
     access_log off;
 ${folders}${more}    upstream web {
@@ -100,8 +103,12 @@ ${folders}${more}    upstream web {
     return this.#web.serve(name);
   }
 
+  get url(): string {
+    return `http://${this.#listen}/`;
+  }
+
   get(): Promise<string> {
-    return get(`http://${this.#listen}/`);
+    return get(this.url);
   }
 
   /** Waits for this answer. An old worker that ends may close a connection without any. */

@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { ReloadTracker } from "../../../../../lib/parts/plugins/kinds/nginx/workers.ts";
 import { viewMember } from "../../../../tools/fake_agent.ts";
 import { PluginBench } from "../../../../tools/plugins/harness.ts";
-import { lacks, pathOf } from "../../../../tools/programs.ts";
+import { CONDA_FOLDER, lacks, pathOf } from "../../../../tools/programs.ts";
 import { run } from "../../../../tools/run.ts";
 import { until } from "../../../../tools/until.ts";
+import { connectTo } from "../../web_servers.ts";
 import { NginxBench } from "./bench.ts";
 import { upgradable } from "./upgrade.ts";
 
@@ -16,6 +17,17 @@ function test(name: string, use: (nginx: NginxBench) => Promise<void>): void {
   const ignore = Deno.build.os !== "linux" || lacks("nginx", "pgrep");
   Deno.test(`nginx: ${name}`, { ignore }, async () => {
     await using nginx = await NginxBench.start();
+    await use(nginx);
+  });
+}
+
+function testWithNewNginx(
+  name: string,
+  use: (nginx: NginxBench) => Promise<void>,
+): void {
+  const ignore = Deno.build.os !== "linux" || lacks("nginx>=1.27.4", "pgrep");
+  Deno.test(`new nginx: ${name}`, { ignore }, async () => {
+    await using nginx = await NginxBench.start(`${CONDA_FOLDER}/sbin/nginx`);
     await use(nginx);
   });
 }
@@ -38,7 +50,9 @@ function edit({ folder }: NginxBench, before: string, after: string): void {
 
 async function reload(nginx: NginxBench): Promise<void> {
   const old = await nginx.children();
-  await run([`${pathOf("nginx")}`, ...nginx.command.slice(1), "-s", "reload"]);
+  const [program = "", ...args] = nginx.command;
+  const path = program === "nginx" ? pathOf(program) : program;
+  await run([path, ...args, "-s", "reload"]);
   await until(
     "the reload",
     async () => !(await nginx.children()).some((pid) => old.includes(pid)),
@@ -75,6 +89,126 @@ test("a hand-written line stops a drain exactly while the workers have it", asyn
   await reload(nginx);
   assert.equal((await plugin.verdict("a")).obstacle, undefined);
   assert.equal(await answers(nginx), "b");
+});
+
+test("the advice for a member's second instance keeps it out only during the drain", async (nginx) => {
+  const second = nginx.serve("c");
+  const [first, b] = [serving(nginx, "a"), serving(nginx, "b")];
+  const a = (tags = {}) => first({ "port.second": second, ...tags });
+  const line = `server 127.0.0.1:${second}`;
+  edit(nginx, "include web", `${line}; $&`);
+  await using plugin = await PluginBench.start(entryFor(nginx), [
+    a(DRAINED),
+    b(),
+  ]);
+  const { obstacle = "" } = await plugin.verdict("a");
+  assert.equal(await answers(nginx), "b,c");
+  const [, word] =
+    /Add "(.*)" to it .* restore it .* after the drain/.exec(obstacle) ?? [];
+  edit(nginx, `${line};`, `${line} ${word};`);
+  await reload(nginx);
+  await untilDrained(plugin, "a");
+  assert.equal(await answers(nginx), "b");
+
+  edit(nginx, `${line} ${word};`, `${line};`);
+  await reload(nginx);
+  plugin.set([a(), b()]);
+  await plugin.verdict("a", false);
+  assert.equal(await answers(nginx), "a,b,c");
+});
+
+testWithNewNginx(
+  "a line that only nginx can resolve stops the drains of the list's members",
+  async (nginx) => {
+    const [a, b] = [serving(nginx, "a"), serving(nginx, "b")];
+    // No resolver sends a name with an empty label to a name server.
+    const line = "server web..invalid:9 resolve";
+    const resolver = `resolver 127.0.0.1:${nginx.serve("no name server")};`;
+    edit(nginx, "include web", `zone web 256k; ${resolver} ${line}; $&`);
+    await using plugin = await PluginBench.start(entryFor(nginx), [
+      a(DRAINED),
+      b(),
+    ]);
+    plugin.outsiders.push(viewMember("db", DRAINED));
+    const { obstacle = "" } = await plugin.verdict("a");
+    assert.match(
+      obstacle,
+      /^the line "server web..invalid:9" .* delete it and reload/,
+    );
+    await untilDrained(plugin, "db");
+
+    for (const harmless of ["", `${line} down;`]) {
+      edit(nginx, `${line};`, `${harmless} # here\n`);
+      assert.match(await plugin.lag(["a"], true) ?? "", /reload nginx/);
+      await reload(nginx);
+      await untilDrained(plugin, "a");
+      assert.equal(await answers(nginx), "b");
+      edit(nginx, `${harmless} # here`, `${line};`);
+      await reload(nginx);
+      assert.equal((await plugin.verdict("a")).obstacle, obstacle);
+    }
+  },
+);
+
+testWithNewNginx(
+  "with keepalive_min_timeout, the old workers that have a member are open",
+  async (nginx) => {
+    await nginx.repair("keepalive_min_timeout 10m; keepalive_timeout 10m;\n");
+    const [a, b, c] = [
+      serving(nginx, "a"),
+      serving(nginx, "b"),
+      serving(nginx, "c"),
+    ];
+    await using plugin = await PluginBench.start(entryFor(nginx), [a()]);
+    const open = async (closes = false): Promise<number> => {
+      await untilDrained(plugin, "a");
+      return (await plugin.host.drainVerdict(new Set(["a"]), true, closes))
+        .open;
+    };
+    for (const _drain of [1, 2]) {
+      plugin.set([a()]);
+      await plugin.verified();
+      using before = await connectTo(nginx.url);
+      assert.equal(await before.get(), "a");
+      plugin.set([a(DRAINED), b()]);
+      await until("one worker", async () => await open() === 1);
+
+      using after = await connectTo(nginx.url);
+      assert.equal(await after.get(), "b");
+      plugin.set([a(DRAINED), c()]);
+      await plugin.verified();
+      assert.equal(await open(true), 1);
+      assert.equal(await before.get(), "a");
+      await until("the worker's end", async () => await open() === 0);
+      assert.equal(await after.get(), "b", "a later worker is still open");
+    }
+  },
+);
+
+test("an old worker that only finishes a request is not open", async (nginx) => {
+  await nginx.repair("# keepalive_min_timeout 10m;\n");
+  const { promise, resolve: finish } = Promise.withResolvers<void>();
+  let hasRequest = false;
+  const at = { hostname: "127.0.0.1", port: 0, onListen() {} };
+  await using server = Deno.serve(at, () => {
+    hasRequest = true;
+    return promise.then(() => new Response("a"));
+  });
+  const port = `${server.addr.port}`;
+  const a = (tags = {}) =>
+    viewMember("a", { port, ...tags }, { ip: "127.0.0.1" });
+  await using plugin = await PluginBench.start(entryFor(nginx), [a()]);
+  await plugin.verified();
+  const answer = nginx.get();
+  try {
+    await until("the request", () => hasRequest);
+    plugin.set([a(DRAINED)]);
+    assert.equal((await plugin.verdict("a")).open, 0);
+    assert.notDeepEqual(await nginx.children("shutting down"), []);
+  } finally {
+    finish();
+  }
+  assert.equal(await answer, "a");
 });
 
 test("an error page at localhost stops the drain of the balancer only if the list has it", async (nginx) => {
