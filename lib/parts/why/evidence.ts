@@ -59,6 +59,17 @@ export interface DiagnosisInput {
   readonly restoredText?: string | undefined;
   /** What load balancers report about the subject. */
   readonly balancers?: readonly AgentFinding[];
+  /** The live members that have a load balancer. */
+  readonly liveBalancers?: readonly string[];
+  readonly absentBalancers?: readonly string[];
+}
+
+/** Whether a load balancer may have an old list: its agent has not answered, or is not in step. */
+export function isUnconfirmed(given: DiagnosisInput): boolean {
+  const { balancers = [], liveBalancers = [], absentBalancers = [] } = given;
+  return absentBalancers.length > 0 ||
+    liveBalancers.some((name) => !given.observations.has(name)) ||
+    balancers.some(({ level }) => level === "warn");
 }
 
 /** A summary of the facts of some kinds. */
@@ -113,6 +124,8 @@ export class Evidence {
   readonly failedDeploy: FailedDeploy | undefined;
   readonly traffic: ListedTraffic | undefined;
   readonly balancers: readonly AgentFinding[];
+  readonly absentBalancers: readonly string[];
+  readonly isUnconfirmed: boolean;
   /** The connectivity tests of the subject and of its reference members. */
   readonly testResults: readonly ConnectivityResult[];
   /** The connectivity tests of the reference members, by name. */
@@ -134,6 +147,8 @@ export class Evidence {
     this.failedDeploy = given.failedDeploy;
     this.traffic = given.traffic;
     this.balancers = given.balancers ?? [];
+    this.absentBalancers = given.absentBalancers ?? [];
+    this.isUnconfirmed = isUnconfirmed(given);
     this.subject = subject;
     this.originator = originator;
     this.own = observations.get(originator) as Testimony;

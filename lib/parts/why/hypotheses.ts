@@ -24,7 +24,12 @@
  * certain, because a dead machine, a cut cable and a lost route look alike from here.
  */
 
-import { findingsText, isInPool, verdictInPool } from "./balancers.ts";
+import {
+  absenceWords,
+  findingsText,
+  isInPool,
+  verdictInPool,
+} from "./balancers.ts";
 import { type DiagnosisInput, Evidence } from "./evidence.ts";
 import {
   blameFor,
@@ -304,7 +309,17 @@ const HYPOTHESES: Readonly<Partial<Record<Cause, Hypothesis>>> = {
 
   // --- It answers, but gets no traffic --------------------------------------------
 
-  // The member's own state comes first, and then what the load balancers make of it.
+  // No change of the member reaches such a load balancer, so its agent has to be started first.
+  balancerAbsent: {
+    beats: BACKGROUND,
+    holds({ answers, absentBalancers: blamed, traffic, check }) {
+      const isOut = traffic?.getsTraffic === false || check?.isCritical;
+      if (!answers || !isOut || blamed.length === 0) return undefined;
+      const { text: detail, advice } = absenceWords(blamed);
+      return { isCertain: true, blamed, detail, advice };
+    },
+  },
+  // The member's own state comes next, and then what the load balancers make of it.
   leaving: {
     beats: ["slow", ...BACKGROUND],
     holds: ({ answers, isLeaving }) =>
@@ -422,7 +437,7 @@ export function explain(
   given: DiagnosisInput,
 ): readonly [Verdict, ...Verdict[]] {
   const evidence = new Evidence(given);
-  const { subject, answers, testResult } = evidence;
+  const { subject, answers, testResult, isUnconfirmed } = evidence;
   const usual = { isCertain: false, blamed: [subject], agoMs: 0, detail: "" };
   const causes = Object.keys(HYPOTHESES) as Cause[];
   const found = causes.flatMap((cause): Verdict[] => {
@@ -430,7 +445,7 @@ export function explain(
     if (holding === undefined) return [];
     const verdict = { ...usual, ...holding, cause };
     const isCertain = verdict.isCertain && verdict.doubt === undefined;
-    return [{ ...verdict, isCertain }];
+    return [{ ...verdict, isCertain, isUnconfirmed }];
   });
   const beaten = new Set(
     found.flatMap(({ cause }) => HYPOTHESES[cause]?.beats),
@@ -498,12 +513,9 @@ function trafficHypothesis(cause: WorkCause): Hypothesis {
   return {
     beats: ["slow", ...BACKGROUND],
     holds(e) {
-      const isUnconfirmed = e.balancers.some(({ level }) => level === "warn");
-      const usual = e.answers ? explainTraffic(e, isUnconfirmed) : undefined;
+      const usual = e.answers ? explainTraffic(e, e.isUnconfirmed) : undefined;
       const verdict = isInPool(e.balancers) ? verdictInPool(usual, e) : usual;
-      return verdict?.cause === cause
-        ? { ...verdict, isUnconfirmed }
-        : undefined;
+      return verdict?.cause === cause ? verdict : undefined;
     },
   };
 }

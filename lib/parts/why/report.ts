@@ -4,9 +4,18 @@
  */
 
 import { factName } from "../../facts/kinds.ts";
-import { type AgentFinding, findingsText, isInPool } from "./balancers.ts";
+import {
+  type AgentFinding,
+  asUnconfirmed,
+  findingsText,
+  isInPool,
+} from "./balancers.ts";
 import { listed, nodeArgument } from "./check.ts";
-import type { DiagnosisInput, ListedTraffic } from "./evidence.ts";
+import {
+  type DiagnosisInput,
+  isUnconfirmed,
+  type ListedTraffic,
+} from "./evidence.ts";
 import { examinedText } from "./examined.ts";
 import { explain } from "./hypotheses.ts";
 import {
@@ -119,9 +128,10 @@ export function reportOf(given: DiagnosisInput, isShared = false): WhyReport {
  */
 function correctedTraffic(
   traffic: ListedTraffic,
-  { originator, balancers = [], hasLists }: DiagnosisInput,
+  given: DiagnosisInput,
   verdicts: readonly [Verdict, ...Verdict[]],
 ): WorkReport {
+  const { originator, balancers = [], hasLists } = given;
   if (isInPool(balancers)) {
     const text = findingsText(balancers).replace(/^the /, "The ");
     return { gets_work: true, lists: traffic.lists, text };
@@ -168,6 +178,8 @@ function correctedTraffic(
         : `Only ${
           listed(sending.map((list) => `plug-in ${list}`))
         } may still send it traffic, ${traffic.retained}`
+      : isUnconfirmed(given)
+      ? asUnconfirmed(report.text)
       : report.text;
   const isInVerdict = ({ level }: AgentFinding) =>
     level === "fail" && says("balancerDown") ||

@@ -26,6 +26,7 @@ import {
   pluginState,
   worstFinding,
 } from "../plugins/findings.ts";
+import { absenceWords } from "./balancers.ts";
 import {
   type Check,
   check,
@@ -201,9 +202,23 @@ function rolesIn(
  */
 export function rolesCheck(
   roles: readonly RoleSummary[],
-  hasFailedPlugin = false,
+  hasFailedPlugin: boolean,
+  absentBalancers: readonly string[],
 ): Check {
   const unhealthy = roles.filter(({ level }) => level !== "ok");
+  if (absentBalancers.length > 0) {
+    const { text, advice } = absenceWords(absentBalancers);
+    // It is unknown which servers get traffic.
+    const lines = unhealthy
+      .map((role) => roleText({ ...role, text: healthyText(role) }));
+    const level = unhealthy[0]?.level === "fail" ? "fail" : "warn";
+    return {
+      name: "roles",
+      level,
+      text: listed([text, ...lines], "\n"),
+      advice,
+    };
+  }
   const problem = (level: SummaryLevel, advice: string): DoctorProblem => [
     unhealthy[0]?.level === level,
     level === "note" ? "ok" : level,

@@ -9,7 +9,7 @@ import type { WorkCause } from "../../views/traffic_text.ts";
 import { noTrafficText } from "../../views/traffic_text.ts";
 
 export interface Verdict {
-  /** Whether a plug-in that lists the member is not in step. */
+  /** Whether a load balancer may have an old list. */
   readonly isUnconfirmed?: boolean;
   readonly cause: Cause;
   /**
@@ -84,6 +84,8 @@ export type Cause =
   // It runs, but its traffic is affected. `WorkCause` covers health checks, flapping and drains.
   | WorkCause
   | "balancerDown"
+  // The agent of a load balancer is down.
+  | "balancerAbsent"
   // A plug-in has not applied the current server list.
   | "notInStep"
   | "deployFailed"
@@ -311,13 +313,18 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     advice:
       "Try the service from the machine of the load balancer. Look at firewalls, the port tag, and the address that the service listens on.",
   },
+  balancerAbsent: {
+    says: (who, { detail }) => `${who} may still get traffic. ${detail}`,
+    advice: "Start the agent of that load balancer.",
+  },
   notInStep: {
     says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,
     advice:
       "Its program may use an outdated list. `serf plugin status` there says what to do.",
   },
   noPort: {
-    says: (who) => `${who} gets no traffic: it has no port in its tags`,
+    says: (who, { isUnconfirmed }) =>
+      `${who} ${noTrafficText(isUnconfirmed)}: it has no port in its tags`,
     advice:
       "If it should serve, add `port`, or the port.NAME that the list uses, to `tags` in its settings, and run `serf reload` there. With a tags file, run `serf tags -set port=PORT` there instead.",
   },
@@ -328,8 +335,10 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
       "If it should be there, compare `where` of that plug-in with the tags in `serf members`.",
   },
   unreachable: {
-    says: (who) =>
-      `${who} answers now, but gets no traffic: this agent found it unreachable a moment ago`,
+    says: (who, { isUnconfirmed }) =>
+      `${who} answers now, but ${
+        noTrafficText(isUnconfirmed)
+      }: this agent found it unreachable a moment ago`,
     advice:
       "Look at its link and its load. It returns to the server lists when it has proved that it is alive.",
   },

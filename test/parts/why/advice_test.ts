@@ -391,3 +391,44 @@ testVirtual(
     assert.equal((await doctor(a, "names")).level, "ok");
   },
 );
+
+for (const signal of ["SIGKILL", "SIGINT"] as const) {
+  testVirtual(
+    `a load balancer whose agent got ${signal} is named, until the advice is followed`,
+    async (cluster) => {
+      cluster.install("nginx", () => 1);
+      const [web1] = await cluster.start(["web1", "web2"], { tags: TAGS });
+      const [lb] = await cluster.start(["lb"], {
+        plugins: [{ use: "nginx", file: "/tmp/web", where: { role: "web" } }],
+      });
+      await web1.serf("drain");
+      const remedies = [
+        () => lb.restart(),
+        (advice: string) => follow(web1, advice, "force-leave"),
+      ];
+      for (const remedy of remedies) {
+        await lb.stop(signal);
+        await cluster.pause(SETTLE_MS);
+        const report = await why(web1, "web1");
+        const { cause, blamed, also, advice } = report;
+        assert.deepEqual(
+          [cause, blamed, also?.[0]?.cause],
+          ["balancerAbsent", ["lb"], "drained"],
+        );
+        assert.match(advice, /^Start the agent on lb\./);
+        const roles = await doctor(web1, "roles");
+        assert.deepEqual([roles.level, roles.advice], ["warn", advice]);
+        assert.doesNotMatch(
+          JSON.stringify([report, roles]),
+          /gets (no )?traffic/,
+        );
+        assert.equal((await why(web1, "web2")).cause, "healthy");
+
+        await remedy(advice);
+        await cluster.pause(SETTLE_MS);
+        assert.equal((await why(web1, "web1")).cause, "drained");
+        assert.equal((await doctor(web1, "roles")).level, "ok");
+      }
+    },
+  );
+}

@@ -253,3 +253,16 @@ Deno.test("the advice for a member of a pool covers the other lists", () => {
   // This agent does not know the other lists of the pool's agent.
   assert.doesNotMatch(adviceWith([], { ...pool, agent: "lb2" }), /force-leave/);
 });
+
+Deno.test("a member gets no traffic only if every load balancer has answered", () => {
+  for (const obstacle of ["drain", "port", "unreachable", "weight"] as const) {
+    const textWith = (...liveBalancers: string[]) => {
+      const traffic = { getsTraffic: false, obstacle, lists: [] };
+      const { verdict, work } = reportWith({ traffic, liveBalancers });
+      return `${verdict}. ${work?.text}`;
+    };
+    assert.match(textWith("lb"), /gets no traffic/);
+    assert.match(textWith("lb", "lb2"), /should get no traffic/);
+    assert.doesNotMatch(textWith("lb", "lb2"), /gets no traffic/);
+  }
+});
