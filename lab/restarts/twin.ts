@@ -235,9 +235,6 @@ function excuseOf(
       return "a member that came and went during the outage stays unknown";
     }
   }
-  if (missed === "is forced to leave" && subject === "left") {
-    return "a forced leave during the outage looks like an ordinary leave";
-  }
   if (outage === "long" && consumer === "traffic" && subject === NOTHING) {
     const isDown = last?.step === "leaves" || last?.step === "crashes";
     if (isDown) return "a server that the cluster has reaped is not retained";

@@ -470,11 +470,33 @@ export class MemberTable {
     const wasGone = entry === undefined || this.#goneMs(entry) !== undefined;
     const decision = this.#takeLeave(intent);
     if (wasGone && decision === "new") {
-      const isForced = !this.#entries.has(intent.node) ||
-        this.#forcedOut.handleIntent(intent.node, this.#core.nowMs);
+      // The intent of a member that we do not list may be its own.
+      const isForced = this.member(intent.node) === undefined ||
+        this.#forcedOut.handleIntent(intent, this.#core.nowMs);
       if (isForced) this.#restored?.remove(intent.node);
     }
     return decision;
+  }
+
+  /** The forced leaves for a push/pull, without those from before a wrap of the clock. */
+  forcedLeaves(): LeaveIntent[] {
+    const { time } = this.#core.clock;
+    return this.#forcedOut.intents().filter(({ ltime }) => ltime < time);
+  }
+
+  /**
+   * Handles a forced leave in a peer's push/pull state. It counts only if the member is gone, and
+   * we know of nothing newer: the peer may have missed the member's return.
+   */
+  forcedElsewhere(intent: LeaveIntent): void {
+    const entry = this.#entries.get(intent.node);
+    if (entry !== undefined) {
+      if (this.#goneMs(entry) !== undefined) this.leaveIntent(intent);
+    } else if (this.#restored?.hasMissed(intent)) {
+      this.#takeLeave(intent);
+      this.#forcedOut.add(intent, this.#core.nowMs);
+      this.#restored.remove(intent.node);
+    }
   }
 
   #takeLeave(intent: Omit<LeaveIntent, "kind">): LeaveIntentResult {
@@ -578,8 +600,10 @@ export class MemberTable {
 
   #pruneNow(entry: KnownEntry): void {
     this.#log("EventMemberReap (forced)", entry);
-    this.#pruned.add(entry.node.name, entry.statusLTime, this.#core.nowMs);
+    const { node: { name: node }, statusLTime: ltime } = entry;
+    this.#pruned.add(node, ltime, this.#core.nowMs);
     this.#erase(entry);
+    this.#forcedOut.add({ node, ltime, prune: true }, this.#core.nowMs);
   }
 
   /** Forgets members that failed or left long ago, and old intents. */
@@ -590,6 +614,7 @@ export class MemberTable {
     this.#restored?.reap();
     this.#intents.expire(config.recentIntentTimeoutMs, nowMs);
     this.#pruned.expire(config.tombstoneTimeoutMs, nowMs);
+    this.#forcedOut.expire(config.tombstoneTimeoutMs, nowMs);
     this.#resetStuckLeaves();
   }
 

@@ -21,6 +21,7 @@
  */
 
 import { formatIp, parseIp, splitHostPort } from "../../kit/address.ts";
+import type { LeaveIntent } from "../../wire/serf_messages.ts";
 import type { SerfBase } from "../base.ts";
 import type { RecentIntents } from "./intent.ts";
 import type { Member } from "./member.ts";
@@ -42,6 +43,8 @@ export interface SnapshotMembers {
   names(): readonly string[];
   /** `undefined` if the snapshot does not have the member, or no address for it. */
   member(name: string): RestoredMember | undefined;
+  /** Whether it has the member, and was written before that time of the member clock. */
+  predates(name: string, ltime: bigint): boolean;
   /** The members that have left within `tombstone_timeout`, and when, ms. */
   leftSince(): Iterable<[string, number]>;
   /** The other members, each with the time of our start, ms. */
@@ -157,6 +160,11 @@ export class RestoredMembers {
     for (const absent of [...this.#snapshot.leftSince(), ...others]) {
       if (!this.#table.has(absent[0])) yield absent;
     }
+  }
+
+  /** Whether an intent about a member of the snapshot was sent while we were down. */
+  hasMissed({ node, ltime }: LeaveIntent): boolean {
+    return this.#snapshot.predates(node, ltime);
   }
 
   /** Notes that this process has met a member. */

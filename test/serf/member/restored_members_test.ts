@@ -120,3 +120,94 @@ Deno.test("readSnapshot() uses only the details directly after a member's last l
   ];
   for (const text of unused) assert.equal(roleOf(text), undefined, text);
 });
+
+/** The members that rollouts, drains, rotations, queries and pushes expect back. */
+function expectedAt({ engine }: Node): string[] {
+  return [...engine.awaySince("failed"), ...engine.awaySince("left")]
+    .map(([name]) => name).sort();
+}
+
+function leave(cluster: EngineCluster, node: Node): void {
+  const operation = cluster.call(node, (engine, nowMs) => engine.leave(nowMs));
+  cluster.finish(node, operation);
+  cluster.crash(node);
+  cluster.run(10_000);
+}
+
+/** Starts `peer` and these members, all with snapshots. */
+function startWith(...names: string[]): [EngineCluster, ...Node[]] {
+  const cluster = new EngineCluster({ hasWallClock: true });
+  const nodes = ["peer", ...names].map((name) =>
+    cluster.start(name, { snapshot: { restored: readText("") } })
+  );
+  for (const node of nodes.slice(1)) {
+    cluster.finish(node, cluster.join(node, nodes[0]!));
+  }
+  cluster.settle();
+  return [cluster, ...nodes];
+}
+
+for (const prune of [false, true]) {
+  for (const order of [["dead", "us"], ["us", "dead"]]) {
+    Deno.test(`a node learns of a missed forced leave as it rejoins (${order}, prune: ${prune})`, () => {
+      const [cluster, peer, ...nodes] = startWith(...order, "rebooting");
+      for (const node of nodes) {
+        if (node.name === "us") cluster.crash(node);
+        else leave(cluster, node);
+      }
+      forceLeave(cluster, peer!, prune);
+      const again = cluster.revive(nodes[order.indexOf("us")]!);
+      cluster.run(1_000);
+      assert.deepEqual(expectedAt(again), ["rebooting"]);
+      assert.deepEqual(
+        [...readText(again.disk).left?.keys() ?? []],
+        ["rebooting"],
+      );
+    });
+  }
+
+  Deno.test(`so does a node that was cut off (prune: ${prune})`, () => {
+    const [cluster, peer, us, dead] = startWith("us", "dead");
+    leave(cluster, dead!);
+    peer!.partition = 1;
+    cluster.run(MINUTE_MS);
+    forceLeave(cluster, peer!, prune);
+    cluster.run(MINUTE_MS);
+    peer!.partition = 0;
+    cluster.run(2 * MINUTE_MS);
+    assert.deepEqual(expectedAt(us!), []);
+  });
+
+  Deno.test(`a node passes on the forced leave of a restored member (prune: ${prune})`, () => {
+    const [cluster, peer, us, dead] = startWith("us", "dead");
+    leave(cluster, dead!);
+    for (const node of [us!, peer!]) cluster.crash(node);
+    const restarted = cluster.revive(peer!);
+    cluster.run(MINUTE_MS);
+    forceLeave(cluster, restarted, prune);
+    cluster.run(10 * MINUTE_MS);
+    const again = cluster.revive(us!);
+    cluster.run(5_000);
+    assert.deepEqual(expectedAt(again), []);
+  });
+
+  Deno.test(`a forced member that has returned counts again, although a peer has missed that (prune: ${prune})`, () => {
+    const [cluster, peer, us, dead] = startWith("us", "dead");
+    leave(cluster, dead!);
+    forceLeave(cluster, peer!, prune);
+    peer!.partition = 1;
+    const returned = cluster.revive(dead!);
+    cluster.finish(returned, cluster.join(returned, us!));
+    cluster.run(MINUTE_MS);
+    leave(cluster, returned);
+    peer!.partition = 0;
+    cluster.run(2 * MINUTE_MS);
+    assert.deepEqual(expectedAt(us!), ["dead"]);
+    // The peer gossips its prune again for a restored member, which looks like a new one.
+    if (prune) return;
+    cluster.crash(us!);
+    const again = cluster.revive(us!);
+    cluster.run(2 * MINUTE_MS);
+    assert.deepEqual(expectedAt(again), ["dead"], "after a restart");
+  });
+}
