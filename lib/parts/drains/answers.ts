@@ -6,6 +6,7 @@ import { cutText } from "../../kit/short_text.ts";
 import type { SerfView } from "../../serf/engine.ts";
 import { recentlyLeft } from "../../serf/query/target_members.ts";
 import { monotonicMs } from "../../system/clock.ts";
+import { absentBalancers } from "../absent_members.ts";
 import type { AgentPlugins, DrainVerdict } from "../plugins/agent_plugins.ts";
 import { AgreedDrains } from "./agreed_drains.ts";
 import { emptiedListWarning, unlistedIn } from "./last_server.ts";
@@ -57,11 +58,18 @@ export class CheckAnswers {
     if (request.asksMarks) return marksOf(agent, nodes);
     const names = new Set(nodes);
     if (asks === "away") {
-      return { away: awayAt(agent, "left").filter((name) => names.has(name)) };
+      return { away: leftAt(agent).filter((name) => names.has(name)) };
     }
-    // This also lets the lists catch up with the members.
-    const verdict = await agent.plugins.drainVerdict(names, isDraining, closes);
-    if (asks !== "needed") return this.#progress(agent, request, verdict);
+    if (asks !== "needed") {
+      const verdict = await agent.plugins.drainVerdict(
+        names,
+        isDraining,
+        closes,
+      );
+      return this.#progress(agent, request, verdict);
+    }
+    // This lets the lists catch up with the members, and asks no load balancer.
+    await agent.plugins.drainVerdict(names, false);
     const needed = this.#agreed.needed(agent.plugins, request, monotonicMs());
     if (needed !== undefined) return { needed };
     return { unlisted: unlistedIn(agent.plugins.lists(), names) };
@@ -88,7 +96,7 @@ export class CheckAnswers {
     const checkTimes = isDraining
       ? undefined
       : plugins.checkTimes(new Set(nodes));
-    const [absent] = groupsOf(absentBalancers(agent), LIST_BYTES_MAX);
+    const [absent] = groupsOf(metAbsentBalancers(agent), LIST_BYTES_MAX);
     return withDown(agent, {
       ...progress,
       ...(isReady && nodes.length > 0 && confirmation(agent, request, verdict)),
@@ -146,7 +154,7 @@ function confirmation(
 ): Pick<Progress, "lists" | "open" | "unmanaged" | "text"> {
   const lists = fewNames(verdict.lists.map(({ name }) => name));
   if (!isDraining) return { lists };
-  const left = new Set(awayAt(agent, "left"));
+  const left = new Set(leftAt(agent));
   const text = [
     emptiedListWarning(agent.plugins.lists(), new Set(nodes), left),
     verdict.warning,
@@ -183,7 +191,7 @@ function withDown(
 /** Says what these members have announced about their plug-ins, if this agent knows it. */
 function marksOf(agent: AnsweringAgent, nodes: readonly string[]): Marks {
   const { engine } = agent;
-  const expected = new Set(awayAt(agent, "left"));
+  const expected = new Set(leftAt(agent));
   const markOf = (name: string): keyof Marks | "unknown" => {
     const { status, hasBalancer } = engine.member(name) ?? {};
     if (engine.metMember(name)?.status === "left" && !expected.has(name)) {
@@ -199,17 +207,12 @@ function marksOf(agent: AnsweringAgent, nodes: readonly string[]): Marks {
 }
 
 /** A snapshot may be older than a forced leave, so only members that we have met count. */
-function absentBalancers(agent: AnsweringAgent): string[] {
-  return [...awayAt(agent, "failed"), ...awayAt(agent, "left")]
-    .filter((name) => agent.engine.metMember(name)?.hasBalancer);
+function metAbsentBalancers({ engine }: AnsweringAgent): string[] {
+  return absentBalancers(engine, monotonicMs())
+    .filter((name) => engine.metMember(name) !== undefined);
 }
 
-/** The members with this status that a rollout counts as absent. */
-function awayAt(
-  { engine }: AnsweringAgent,
-  status: "failed" | "left",
-): string[] {
-  return status === "left"
-    ? recentlyLeft(engine, monotonicMs())
-    : [...engine.awaySince(status)].map(([name]) => name);
+/** The members that have left, and are expected back. */
+function leftAt({ engine }: AnsweringAgent): string[] {
+  return recentlyLeft(engine, monotonicMs());
 }

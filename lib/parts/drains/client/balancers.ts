@@ -69,6 +69,7 @@ export interface BalancerOptions {
 /** What an agent has answered so far. */
 interface Known {
   readonly capability: number | undefined;
+  lacksPlugins: boolean;
   /** Whether it has plug-ins that keep a list of members. */
   hasLists: boolean;
   /** The members that its load balancers had marked down at its last answer. */
@@ -143,12 +144,14 @@ export class Balancers {
    * with plug-ins. It returns why an agent is not ready, or `undefined` if all are.
    *
    * @param isDraining whether the members should be drained, or get traffic again
+   * @param isFresh whether all members have just been asked, so that those without plug-ins need not be
    */
   check(
     isDraining: boolean,
+    isFresh = false,
   ): (nodes: readonly string[]) => Promise<BalancerWait | undefined> {
     /** The agents whose plug-ins have confirmed the change. */
-    const ready = new Set<string>();
+    const ready = new Set(isFresh ? this.#with("lacksPlugins") : []);
     /** For each agent that was late, how many of its plug-ins enforced drains then. */
     const owed = new Map<string, number>();
     return async (nodes) => {
@@ -437,6 +440,7 @@ export class Balancers {
       open: 0,
       ...before,
       capability,
+      lacksPlugins: answer.plugins === "none",
       hasLists,
       down,
       hasChecked: before?.hasChecked || Boolean(checked),
@@ -444,7 +448,7 @@ export class Balancers {
     this.#absent.noteAnswer(agent, answer);
   }
 
-  #with(trait: "hasLists" | "hasChecked" | "open"): string[] {
+  #with(trait: keyof Known): string[] {
     return [...this.#known].filter(([, known]) => known[trait])
       .map(([agent]) => agent);
   }

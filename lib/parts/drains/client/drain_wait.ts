@@ -186,7 +186,7 @@ export async function drainAndWait(
       if (isDraining) await balancers.release([node]).catch(() => {});
       throw error;
     });
-  const check = balancers.check(isDraining);
+  const check = balancers.check(isDraining, true);
   // A load balancer is asked only until it confirms, so only the tag shows a later undo.
   const lacksDrain = async () =>
     isDraining &&
