@@ -28,6 +28,7 @@ const ROLLOUT_ID = /(?<=^Rollout )\w+/m;
 const RESUMED_PAYLOAD = /(?<=^Rollout .*\(payload ")\w+/m;
 
 type DeployKind = "rollout" | "push";
+type Deploy = { readonly kind: DeployKind; readonly value: string };
 /** What is known of a command before it runs. */
 type Order = Omit<
   Command,
@@ -47,10 +48,10 @@ export class Operator {
   /** The rollouts and pushes that run, with the place where each was typed. */
   readonly #running = new Map<HostProcess, Name>();
   readonly #disturbed = new Set<HostProcess>();
-  /** The kind of the last deploy that was begun. */
-  #lastKind: DeployKind = "rollout";
+  /** The last deploy that was begun. */
+  #last: Deploy = { kind: "rollout", value: "" };
   /** The same for each machine, because operators resume their own deploys. */
-  readonly #lastKindAt = new Map<Name, DeployKind>();
+  readonly #lastAt = new Map<Name, Deploy>();
   #versions = 0;
 
   constructor(private readonly site: OperationSite) {}
@@ -123,8 +124,8 @@ export class Operator {
     flags: readonly string[],
   ): Promise<void> {
     const { kind, at, value } = order;
-    this.#lastKind = kind;
-    this.#lastKindAt.set(at, kind);
+    this.#last = order;
+    this.#lastAt.set(at, order);
     // A machine that was replaced has a new member name.
     const typed = flags.map((flag) =>
       flag.replace(
@@ -146,9 +147,9 @@ export class Operator {
 
   /** The command gets the value of the deploy that it has continued; an empty one without any. */
   async resume(at: Name, flags: readonly string[]): Promise<void> {
-    const kind = this.#lastKindAt.get(at) ?? this.#lastKind;
-    const name = kind === "rollout" ? "deploy" : "config:app";
-    const args = ["rollout", "-resume", ...flags, name];
+    const { kind, value: release } = this.#lastAt.get(at) ?? this.#last;
+    const operands = kind === "rollout" ? ["deploy", release] : ["config:app"];
+    const args = ["rollout", "-resume", ...flags, ...operands];
     const run = await this.#run(at, args, true);
     const held = new Map(
       SERVERS.map((name) => [name as Name, this.#valuesAt(name, kind)]),

@@ -278,6 +278,7 @@ testVirtual(
       "-where=role=web",
       "-drain",
       "-batch=2",
+      "-unverified",
       "deploy",
       "v1",
     );

@@ -80,7 +80,7 @@ testVirtual(
     assert.match(stdout, /it has no handler for query:deploy/);
     await a.reload(DEPLOYED);
     assert.equal(
-      (await a.serf("rollout", "-resume", "-retry", "deploy")).code,
+      (await a.serf("rollout", "-resume", "-retry", "deploy", "v1")).code,
       0,
     );
     assert.equal((await a.tags()).drain, undefined);

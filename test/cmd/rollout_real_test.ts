@@ -26,7 +26,7 @@ Deno.test("serf rollout -abort kills handlers that hang", async () => {
   assert.equal(stopped.code, 1);
   assert.match(
     stopped.stdout,
-    /\nStopped, because n1 failed: 1 unknown, 1 waiting\nFailed, but not drained .*: n1\nHandlers are still running on n1: 'serf rollout -resume deploy' waits for them again,\n'serf rollout -abort deploy' kills them\nTo go back, .*\n$/,
+    /\nStopped, because n1 failed: 1 unknown, 1 waiting\nFailed, but not drained .*: n1\nHandlers are still running on n1: 'serf rollout -resume deploy PAYLOAD' waits for them again,\n'serf rollout -abort deploy' kills them\nTo go back, .*\n$/,
   );
   await file.has(2);
   const aborted = await rollout("-abort", "deploy");

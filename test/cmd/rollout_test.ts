@@ -49,7 +49,7 @@ testVirtual(
         "n4: not verified, because no health check has tested the release\n" +
         "Stopped, because n1 failed: 1 failed, 2 waiting, 1 ok\n" +
         "Failed, but not drained (traffic continues while checks pass): n1\n" +
-        "'serf rollout -resume -retry -where role=web deploy' also runs it again where it has failed\n" +
+        "'serf rollout -resume -retry -where role=web deploy PAYLOAD' also runs it again where it has failed\n" +
         "To go back, roll out the previous release to the same members\n",
     );
     assert.equal(first.code, 1);
@@ -65,6 +65,7 @@ testVirtual(
       "n3",
       "-resume",
       "deploy",
+      "v42",
       "-format=json",
     );
     assert.equal(second.code, 1);
@@ -429,7 +430,10 @@ testVirtual(
     await cluster.at("n0").stop("SIGKILL");
     const { code, stdout } = await work;
     assert.equal(code, 1);
-    assert.match(stdout, /'serf rollout -resume deploy' continues, from any/);
+    assert.match(
+      stdout,
+      /'serf rollout -resume deploy PAYLOAD' continues, from any/,
+    );
   },
 );
 
@@ -441,7 +445,7 @@ testVirtual(
       "health",
       (_, { name }) => Number(fleet.deployed.get(name)?.release === "bad"),
     );
-    for (const args of [["bad", "-canary=n0"], ["-resume", "-retry"]]) {
+    for (const args of [["bad", "-canary=n0"], ["-resume", "-retry", "bad"]]) {
       const { code, stdout } = await fleet.rollout("n1", "deploy", ...args);
       assert.equal(code, 1);
       assert.match(stdout, /n0 failed after \S+: its check web warns/);

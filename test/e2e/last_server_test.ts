@@ -141,7 +141,13 @@ class Site implements AsyncDisposable {
   }
 
   rollout(...more: string[]): Promise<CliResult> {
-    const flags = ["-where=role=web", "-drain", "-drain-wait=0s", "-settle=0s"];
+    const flags = [
+      "-where=role=web",
+      "-drain",
+      "-drain-wait=0s",
+      "-settle=0s",
+      "-unverified",
+    ];
     return this.serf("rollout", ...flags, ...more, "deploy", "v1");
   }
 

@@ -48,11 +48,11 @@ testCluster("members with HashiCorp's agent take part", async (cluster) => {
   };
   const hang = ["deploy", "hung", "-canary=n1", "-timeout=1s"];
   assert.deepEqual(await deploy(0, ...hang), stopped);
-  assert.deepEqual(await deploy(0, "-resume", "deploy"), stopped);
+  assert.deepEqual(await deploy(0, "-resume", "deploy", "hung"), stopped);
   const aborted = await deploy(0, "-abort", "deploy");
   assert.deepEqual([aborted.code, aborted.states], [0, ["n1 failed"]]);
   const failed = { ...stopped, states: ["n1 failed"] };
-  assert.deepEqual(await deploy(0, "-resume", "deploy"), failed);
+  assert.deepEqual(await deploy(0, "-resume", "deploy", "hung"), failed);
 
   await start("g1");
   await start("g2");
@@ -73,7 +73,7 @@ testCluster("members with HashiCorp's agent take part", async (cluster) => {
     states: ["g1 ok", "g2 failed", "n1 ok"],
   });
   // It is remembered, so that nobody is deployed again.
-  assert.deepEqual(await deploy(2, "-resume", "deploy"), {
+  assert.deepEqual(await deploy(2, "-resume", "deploy", "bad"), {
     code: 1,
     error: "Stopped, because 1 failed",
     states: ["g1 ok", "g2 failed", "n1 ok"],

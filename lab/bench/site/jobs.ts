@@ -165,7 +165,15 @@ async function rolloutMs(
   await site.untilInSync();
   await pause(REST_MS);
   const ms = await timeMs(() =>
-    site.serf("web", "rollout", "-settle=0s", ...flags, DEPLOY, version)
+    site.serf(
+      "web",
+      "rollout",
+      "-settle=0s",
+      "-unverified",
+      ...flags,
+      DEPLOY,
+      version,
+    )
   );
   const deployed = site.members.rollouts?.deployed.get(version) ?? [];
   if (deployed.toSorted().join() !== imitated.toSorted().join()) {

@@ -52,6 +52,7 @@ testVirtual(
       "op",
       "-resume",
       "deploy",
+      "bad",
     );
     assert.match(stdout, CANARY_FAILED);
     assert.deepEqual([code, site.fleet.log], [1, ["n1 bad"]]);
@@ -84,7 +85,10 @@ testVirtual(
     await cluster.at("n1").serf("drain");
     site.releases.set("good", () => 2);
     await cluster.pause(30_000);
-    assert.equal((await site.fleet.rollout("op", "-resume", "deploy")).code, 0);
+    assert.equal(
+      (await site.fleet.rollout("op", "-resume", "deploy", "good")).code,
+      0,
+    );
   },
 );
 
@@ -163,8 +167,11 @@ for (const isBroken of [false, true]) {
       site.releases.delete("good");
       if (isBroken) site.fleet.broken.add("n1");
       const [, retry = ""] =
-        /'serf (rollout -resume -retry .*)'/.exec(stdout) ?? [];
-      const retried = await cluster.at("op").serf(...shellWords(retry).words);
+        /'serf (rollout -resume -retry .*) PAYLOAD'/.exec(stdout) ?? [];
+      const retried = await cluster.at("op").serf(
+        ...shellWords(retry).words,
+        "good",
+      );
       assert.equal(retried.code, isBroken ? 1 : 0, retried.stdout);
       if (isBroken) {
         const [, added = ""] = /another -canary, and add (.*)/.exec(stdout) ??

@@ -91,7 +91,7 @@ testVirtual("a stopped rollout says what state it leaves", async (cluster) => {
   const site = await Site.start(cluster);
   site.releases.set("loop", loop(4, 5)).set("dead", () => 2);
   const advice =
-    "'serf rollout -resume -retry -where role=web deploy' also runs it again where it has failed\n" +
+    "'serf rollout -resume -retry -where role=web deploy PAYLOAD' also runs it again where it has failed\n" +
     "To go back, roll out the previous release to the same members";
   const stopped = "Stopped, because the canary failed: 1 failed, 1 waiting\n";
   const late = await site.deploy("loop", "-drain");
@@ -133,7 +133,7 @@ testVirtual(
     const { stdout } = await site.timed(command);
     assert.match(
       stdout,
-      /: 2 waiting\n'serf rollout -resume -where role=web deploy' continues, from any node\n$/,
+      /: 2 waiting\n'serf rollout -resume -where role=web deploy PAYLOAD' continues, from any node\n$/,
     );
   },
 );
@@ -225,7 +225,13 @@ testVirtual(
     const site = await Site.start(cluster, { checks });
     site.releases.set("bad", loop(4, 5));
     assert.match((await site.deploy("bad")).stdout, CANARY_FAILED);
-    const retry = await site.fleet.rollout("op", "-resume", "-retry", "deploy");
+    const retry = await site.fleet.rollout(
+      "op",
+      "-resume",
+      "-retry",
+      "deploy",
+      "bad",
+    );
     assert.match(retry.stdout, CANARY_FAILED);
     assert.equal((await site.deploy("old")).code, 0);
     // The good release has ended the flapping, so the check is watched again.
@@ -416,7 +422,12 @@ for (const signal of ["SIGINT", "SIGKILL"] as const) {
         await site.untilAge("bad", age);
         command.signal(signal);
         await cluster.pause(60_000);
-        const { stdout } = await site.fleet.rollout("n2", "-resume", "deploy");
+        const { stdout } = await site.fleet.rollout(
+          "n2",
+          "-resume",
+          "deploy",
+          "bad",
+        );
         assert.match(stdout, CANARY_FAILED);
         assert.deepEqual(site.fleet.log, ["n1 bad"]);
       },
@@ -484,7 +495,7 @@ testVirtual("a quick -resume replaces the watch", async (cluster) => {
   await site.untilAge("v2", 2);
   first.signal("SIGINT");
   await first.exited;
-  cluster.at("op").spawn("rollout", "-resume", "deploy");
+  cluster.at("op").spawn("rollout", "-resume", "deploy", "v2");
   const runs = await site.countRuns(120);
   assert.ok(runs >= 19 && runs <= 22, `${runs}`);
 });

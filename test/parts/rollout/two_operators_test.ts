@@ -30,10 +30,13 @@ function continued(command: VirtualProcess): Promise<Outcome> {
 }
 
 /** The arguments after `serf rollout` of the first command with `-resume` in a report. */
-function advisedResume({ stdout }: Outcome): readonly string[] {
+function advisedResume(
+  { stdout }: Outcome,
+  payload: string,
+): readonly string[] {
   const [, , line = ""] = /(['`])serf rollout (-resume .*)\1/.exec(stdout) ??
     assert.fail(stdout);
-  return shellWords(line).words;
+  return shellWords(line.replace(/ PAYLOAD$/, ` ${payload}`)).words;
 }
 
 function releasesOf({ deployed }: Fleet): string {
@@ -84,7 +87,10 @@ testVirtual(
     const first = await suspendedRollout(fleet);
     assert.equal((await fleet.rollout("n0", "tidy", "-where=name=op")).code, 0);
     assert.match((await continued(first)).stdout, OVERTAKEN);
-    assert.equal((await fleet.rollout("op", "-resume", "deploy")).code, 0);
+    assert.equal(
+      (await fleet.rollout("op", "-resume", "deploy", "v2")).code,
+      0,
+    );
     assert.deepEqual(fleet.log, ["n0 v2", "n1 v2"]);
   },
 );
@@ -129,15 +135,15 @@ testVirtual(
     fleet.broken.add("n0");
     const advice = advisedResume(
       await fleet.rollout("n0", "deploy", "v2", WEB),
+      "v2",
     );
-    await fleet.rollout("api", "deploy", "v7", "-where=role=api");
+    await fleet.rollout("api", "deploy", "v2", "-where=role=api");
     fleet.broken.clear();
     const { code, stdout } = await fleet.rollout("n0", ...advice);
     assert.equal(code, 1);
     assert.match(stdout, /has -where role=api, not -where role=web\n/);
-    // The advised command has no payload, so it must not be run without -resume.
     assert.match(stdout, /repeat your first command/);
-    assert.deepEqual(fleet.log, ["n0 v2", "api v7"]);
+    assert.deepEqual(fleet.log, ["n0 v2", "api v2"]);
   },
 );
 
@@ -164,7 +170,10 @@ testVirtual(
       const stopped = await fleet.rollout("n0", "deploy", release, ...flags);
       assert.doesNotMatch(stopped.stdout, /secret(?!\d runs)/);
       fleet.broken.clear();
-      const resumed = await fleet.rollout("n0", ...advisedResume(stopped));
+      const resumed = await fleet.rollout(
+        "n0",
+        ...advisedResume(stopped, release),
+      );
       assert.equal(resumed.code, 0, stopped.stdout + resumed.stdout);
       assert.equal(releasesOf(fleet), `n0 ${release}, n1 ${release}`);
     }
@@ -216,7 +225,7 @@ testVirtual(
       () => killed.stdout.includes("next wave"),
     );
     killed.signal("SIGKILL");
-    const resume = op.spawn("rollout", "-resume", "deploy");
+    const resume = op.spawn("rollout", "-resume", "deploy", "v2");
     await cluster.pause(3_000);
     // The colleague is sure to get the lease first.
     resume.signal("SIGSTOP");

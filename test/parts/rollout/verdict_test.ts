@@ -195,13 +195,15 @@ for (
 testVirtual(
   "a slow release passes beside a disk that was full before",
   async (cluster) => {
-    cluster.install("df", (_, { name }) => name === "n2" ? 2 : 0);
+    cluster.install("df", () => 0);
     const site = await Site.start(cluster, {
       checks: [
         { name: "web", exec: ["health"], start: "1m" },
         { name: "disk", exec: ["df"] },
       ],
     });
+    cluster.install("df", (_, { name }) => name === "n2" ? 2 : 0);
+    await cluster.pause(30_000);
     site.releases.set("slow", downIn([0, 40]));
     const { code, stdout, stderr } = await site.deploy("slow");
     assert.equal(code, 0, stdout);
@@ -230,7 +232,7 @@ for (const signal of ["SIGINT", "SIGKILL"] as const) {
 
       await cluster.at("n2").restart();
       await cluster.spread();
-      assert.equal((await deploy(fleet, "-resume", "-retry")).code, 0);
+      assert.equal((await deploy(fleet, "-resume", "-retry", "v3")).code, 0);
       assert.equal(fleet.log.at(-1), "n2 v3");
 
       await cluster.at("n2").stop(signal);
@@ -273,14 +275,20 @@ testVirtual(
       "-timeout=2m",
     ];
     for (const flag of others) {
-      const { code, stdout } = await deploy(fleet, "-resume", "-retry", flag);
+      const { code, stdout } = await deploy(
+        fleet,
+        "-resume",
+        "-retry",
+        "v2",
+        flag,
+      );
       assert.ok(
         code === 1 && stdout.includes(flag.split("=")[0] ?? ""),
         stdout,
       );
     }
     assert.deepEqual(fleet.runs, [1, 0]);
-    const same = await deploy(fleet, "-resume", "-retry", ...flags);
+    const same = await deploy(fleet, "-resume", "-retry", "v2", ...flags);
     assert.equal(same.code, 0, same.stdout);
     assert.doesNotMatch(same.stderr, /Ignoring/);
     assert.equal(
@@ -295,31 +303,22 @@ testVirtual(
   "-resume does not take an earlier rollout for one that has not begun",
   async (cluster) => {
     const fleet = await Fleet.start(cluster, { ...servers(2), op: OPERATOR });
-    await deploy(fleet, "v1");
-    assert.match(
-      (await deploy(fleet, "-resume", "-retry")).stdout,
-      /has already succeeded/,
-    );
     for (const mistake of ["-canary=n9", "-where=name=n9"]) {
       fleet.broken.add("n0");
-      await deploy(fleet, "v2");
+      await deploy(fleet);
       fleet.broken.clear();
-      assert.equal((await deploy(fleet, "v3", mistake)).code, 1);
+      assert.equal((await deploy(fleet, mistake)).code, 1);
       const { length } = fleet.log;
       const { code, stdout } = await deploy(fleet, "-resume", "-retry");
       assert.match(stdout, /has failed to begin/);
       assert.deepEqual([code, fleet.log.length], [1, length]);
-      assert.equal((await deploy(fleet, "-resume", "-retry", "v2")).code, 0);
-      // The command of a later rollout may not have reached its agent.
-      const again = await deploy(fleet, "-resume", "-retry");
-      assert.match(again.stdout, /has already succeeded/);
-      assert.equal(again.code, 1);
+      assert.equal((await deploy(fleet, "-resume", "-retry", "")).code, 0);
     }
   },
 );
 
 testVirtual(
-  "-resume needs no payload for each absent member that returns",
+  "-resume -retry deploys each absent member that returns",
   async (cluster) => {
     const fleet = await Fleet.start(cluster, { ...servers(3), op: OPERATOR });
     for (const name of ["n1", "n2"]) await cluster.at(name).stop("SIGINT");
@@ -327,7 +326,7 @@ testVirtual(
     for (const name of ["n1", "n2"]) {
       await cluster.at(name).restart();
       await cluster.spread();
-      codes.push((await deploy(fleet, "-resume", "-retry")).code);
+      codes.push((await deploy(fleet, "-resume", "-retry", "v2")).code);
     }
     assert.deepEqual([codes, fleet.runs], [[3, 3, 0], [1, 1, 1]]);
   },
@@ -462,7 +461,7 @@ testVirtual(
 testVirtual(
   "a retry does not blame a member that was absent for its full disk",
   async (cluster) => {
-    cluster.install("df", (_, { name }) => name === "n2" ? 2 : 0);
+    cluster.install("df", () => 0);
     const fleet = await Fleet.start(cluster, {
       ...servers(3, WITH_DISK),
       op: OPERATOR,
@@ -471,7 +470,9 @@ testVirtual(
     assert.equal((await deploy(fleet, "v2")).code, 3);
     await cluster.at("n2").restart();
     await cluster.pause(30_000);
-    const { code, stdout } = await deploy(fleet, "-resume", "-retry");
+    cluster.install("df", (_, { name }) => name === "n2" ? 2 : 0);
+    await cluster.pause(30_000);
+    const { code, stdout } = await deploy(fleet, "-resume", "-retry", "v2");
     assert.deepEqual([code, fleet.log.at(-1)], [0, "n2 v2"], stdout);
   },
 );

@@ -190,7 +190,15 @@ testVirtual("a failed deploy's drain ends as advised", async (cluster) => {
     event_handlers: ["query:deploy=deploy"],
   }));
   const deploy = (release: string): Promise<unknown> =>
-    lb.serf("rollout", "-drain", "-where", "role=web", "deploy", release);
+    lb.serf(
+      "rollout",
+      "-drain",
+      "-unverified",
+      "-where",
+      "role=web",
+      "deploy",
+      release,
+    );
   for (const isRepaired of [true, false]) {
     await deploy("bad");
     const advice = await adviceFor(cluster, "web1", "drained");

@@ -39,6 +39,14 @@ export class AbortedError extends OperationError {}
 /** Another rollout has run at a member. Unlike after an abort, the others may still have the lease. */
 export class OvertakenError extends OperationError {}
 
+/** A member has refused to begin, because another rollout has the lease there. */
+export class BusyError extends OperationError {
+  constructor(readonly node: string, refused: string) {
+    // Every member records the running rollout, so the name of this member would mislead.
+    super(`The cluster is ${refused}`);
+  }
+}
+
 /** Converts a member's refusal of a request that needs the lease. */
 export function refusalError(
   node: string,

@@ -18,7 +18,7 @@ import { BALANCER, CHECKED, Fleet, OPERATOR, servers } from "../fleet.ts";
 /** A new rollout with the defaults: one member at a time, and one failure stops it. */
 const BEGIN = ["deploy", "v42", "-where=role=web", "-timeout=1m"];
 const DRAINING = [...BEGIN, "-batch=1/3", "-settle=1s", "-drain"];
-const RESUME = ["-resume", "deploy"];
+const RESUME = ["-resume", "deploy", "v42"];
 const RETRY = [...RESUME, "-retry"];
 const ONE_FAILED = "Stopped, because 1 failed";
 const CANARY_FAILED = "Stopped, because the canary failed";
@@ -182,7 +182,7 @@ testVirtual(
     const { error, gone } = await finish(fleet, ...RESUME);
     assert.deepEqual([error, gone], [ONE_FAILED, 1]);
     assert.equal(await errorOf(fleet, ...RETRY), "");
-    assert.equal(await errorOf(fleet, ...RESUME, "v42"), "");
+    assert.equal(await errorOf(fleet, ...RESUME), "");
     assert.deepEqual(fleet.runs, [1, 1, 1, 1, 1]);
   },
 );
@@ -395,16 +395,20 @@ testVirtual(
     await finish(fleet, "deploy", "v42", "-where=name=(n0|n1)");
     fleet.broken.clear();
     const others = [
-      ["v43", /has the payload "v42", not "v43"\nNothing was/],
-      ["", /has the payload "v42", not ""\n/],
-      ["-where=name=n2", /name=n0\|n1, not -where name=n2\n/],
+      [["v43"], /has the payload "v42", not "v43"\nNothing was/],
+      [[""], /has the payload "v42", not ""\n/],
+      [[], /has a payload, which -resume must repeat\n/],
+      [["v42", "-where=name=n2"], /name=n0\|n1, not -where name=n2\n/],
     ] as const;
     for (const [other, complaint] of others) {
-      assert.match(await errorOf(fleet, ...RETRY, other), complaint);
+      assert.match(
+        await errorOf(fleet, "-resume", "-retry", "deploy", ...other),
+        complaint,
+      );
     }
     assert.equal(await errorOf(fleet, ...RESUME), ONE_FAILED);
     assert.equal(
-      await errorOf(fleet, ...RETRY, "v42", "-where=name=n1|n0"),
+      await errorOf(fleet, ...RETRY, "-where=name=n1|n0"),
       "",
     );
     assert.deepEqual(fleet.runs, [2, 1, 0]);

@@ -324,7 +324,7 @@ const CASES: Readonly<Record<string, Case>> = {
     { next: "resume", on: { "1s": kill, end: says("n1", "", null) }, settleMs: 1_000,
       story: "n0, 1s, resume: ", says: /^n1 does not answer$/ },
   "resumes do not repeat a member that was taken for HashiCorp's agent":
-    { next: "resume resume",
+    { members: "bare bare", next: "resume resume",
       on: { start: [says("n0", "", null), says("b1", "asksMarks", { foreign: ["n0"] })], end: says("n0", "", {}) },
       story: "n0, n1, resume, resume: ok ok", says: /^deployed without checks, .*: n0$/ },
   "a resume does not repeat HashiCorp's agent where it has failed":
@@ -392,6 +392,7 @@ async function play(given: Case): Promise<[FakeCluster, string, string]> {
       isForced,
       warn: (text) => said.push(text),
       screen: {
+        queued: () => {},
         begun: () => happen("begun"),
         waveBegun: (nodes) => happen(nodes.join(" "), steps),
         revertBegun: (nodes) => steps.push(`back ${nodes}`),

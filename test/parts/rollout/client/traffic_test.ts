@@ -31,9 +31,10 @@ const PLAIN = [
   "-where=role=web|db",
   "-settle=1s",
   "-timeout=1m",
+  "-unverified",
 ];
 const DRAINING = [...PLAIN, "-drain", "-drain-wait=20s"];
-const RESUME = ["rollout", "-resume", "deploy"];
+const RESUME = ["rollout", "-resume", "deploy", "v42"];
 const WITH_BALANCER = { b1: { ...OPERATOR, ...BALANCER } };
 
 /** Starts the members n0, n1 and so on with these tags, and `op`, at which the commands run. */
@@ -122,7 +123,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   "the canary is not the last server either": {
     tags: [WEB, DRAINED],
-    args: [...DRAINING, "-canary=n0", "-unverified"],
+    args: [...DRAINING, "-canary=n0"],
     waves: "",
     error: lastServer("n0"),
   },
@@ -233,7 +234,7 @@ testVirtual(
     assert.deepEqual([stopped.waves, stopped.error], ["n0", lastServer("n1")]);
     assert.match(
       stopped.stdout,
-      /-resume -force -where .* deploy` continues without one/,
+      /-resume -force -where .* deploy PAYLOAD` continues without one/,
     );
     assert.match(
       (await roll(cluster, RESUME)).stdout,
