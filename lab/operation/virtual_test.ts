@@ -56,6 +56,22 @@ Deno.test({
 });
 
 for (
+  const [when, steps] of [
+    ["in a minority", "22s cut db,w1 for 40s; 53s rollout w2 -batch=1 -drain"],
+    ["for a while", "22s cut db,w1 for 22s; 38s rollout w2 -batch=1 -drain"],
+  ]
+) {
+  Deno.test(`a staged push that is cut off ${when} after its last wave pushes nothing`, async () => {
+    const plan = parsePlan(
+      `0s push lb; 15s push db -batch=1 -settle=1s; ${steps} -settle=1s`,
+    );
+    const { history } = await playVirtually({ plan, seed: 3656599 });
+    assert.deepEqual(judge(history).violations.map(violationText), []);
+    assert.equal(history.commands.find(({ at }) => at === "db")?.code, 1);
+  });
+}
+
+for (
   const [seed, errors, rule] of [
     [46, "a full disk", "event repeated"],
     [22, "shortages and failed reads", "resumed event lost"],

@@ -1,0 +1,64 @@
+/** The command's side of the lease that `state_machine.ts` describes. */
+
+import { shortList } from "../../../kit/visible.ts";
+import { OperationError } from "../../../operations/error.ts";
+import { pollUntilClear } from "../../../operations/polling.ts";
+import { RENEW_LEASE } from "../messages.ts";
+import { LEASE_MS } from "../state_machine.ts";
+import type { RolloutCluster } from "./cluster.ts";
+import { refusalError } from "./state.ts";
+
+type Sender = { readonly id: string; readonly by: string };
+
+/**
+ * Renews a command's lease every few seconds.
+ *
+ * @returns what stops that
+ */
+export function keepLease(
+  cluster: RolloutCluster,
+  sender: Sender,
+): () => void {
+  const stop = new AbortController();
+  const renew = async () => {
+    while (!stop.signal.aborted) {
+      // A busy agent may refuse one query. If the connection has ended, the next step fails too.
+      await cluster.broadcast({ do: RENEW_LEASE, ...sender }).catch(() => {});
+      await cluster.pause(LEASE_MS / 3, stop.signal);
+    }
+  };
+  renew().catch(reportError);
+  return () => stop.abort();
+}
+
+/**
+ * Confirms the lease just before the last step of a staged push. Members cannot refuse that step:
+ * the file reaches them when a partition ends, even in the middle of a later rollout.
+ *
+ * @param targets the members that have granted the lease
+ * @throws {OperationError} if one of them refuses, or at most half of them answer
+ */
+export async function requireLease(
+  cluster: RolloutCluster,
+  sender: Sender,
+  targets: readonly string[],
+): Promise<void> {
+  const silent = new Set(targets);
+  const isCutOff = await pollUntilClear(LEASE_MS, async () => {
+    const { answers } = await cluster.ask(
+      { do: "note", ...sender, notes: {} },
+      { targets: [...silent], broadcast: "always" },
+    );
+    for (const [node, answer] of answers) {
+      if (silent.delete(node) && answer.refused) {
+        throw refusalError(node, answer);
+      }
+    }
+    return 2 * silent.size >= targets.length || undefined;
+  }, cluster);
+  if (!isCutOff) return;
+  const names = shortList([...silent].sort());
+  throw new OperationError(
+    `Stopped, because this agent has lost contact with ${names}`,
+  );
+}
