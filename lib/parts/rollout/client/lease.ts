@@ -2,13 +2,40 @@
 
 import { shortList } from "../../../kit/visible.ts";
 import { OperationError } from "../../../operations/error.ts";
-import { pollUntilClear } from "../../../operations/polling.ts";
+import { POLL_MS_MAX, pollUntilClear } from "../../../operations/polling.ts";
+import { newRunId } from "../../../system/entropy.ts";
 import { RENEW_LEASE } from "../messages.ts";
 import { LEASE_MS } from "../state_machine.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import { refusalError } from "./state.ts";
 
 type Sender = { readonly id: string; readonly by: string };
+
+/**
+ * Waits until a member says that no rollout has its lease, at most until `endMs`. An agent of 0.3.0
+ * does not say that, and then counts as free.
+ *
+ * @param name that of our own rollout, by which the agent checks our scopes
+ */
+export async function awaitFreeLease(
+  cluster: RolloutCluster,
+  node: string,
+  name: string,
+  endMs: number,
+): Promise<void> {
+  while (cluster.now() < endMs) {
+    // The pause is random, so that queued commands do not begin at once again.
+    const share = parseInt(newRunId().slice(0, 2), 16) / 256;
+    await cluster.pause(
+      Math.min(POLL_MS_MAX * (1 + share), endMs - cluster.now()),
+    );
+    const { answers } = await cluster.ask(
+      { do: "look", name },
+      { targets: [node] },
+    );
+    if (answers.get(node)?.code !== "busy") return;
+  }
+}
 
 /**
  * Renews a command's lease every few seconds.

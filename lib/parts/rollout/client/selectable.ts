@@ -1,4 +1,4 @@
-/** Refuses a rollout whose conditions cannot see a member, because its tags have made room for a check. */
+/** Refuses a rollout whose conditions cannot see a member, or select one that cannot take part. */
 
 import { conditionsOfPlan } from "../../../operations/members.ts";
 import { TAG_PREFIX } from "../../../selection/selection.ts";
@@ -8,7 +8,8 @@ import type { RolloutCluster } from "./cluster.ts";
 import { OperationError } from "../../../operations/error.ts";
 
 /**
- * Such a member is broken, so a rollback must repair it before it restarts a working server.
+ * A member whose tags have made room for a check is broken, so a rollback must repair it before it
+ * restarts a working server.
  *
  * @param answers the answers to `begin`
  * @throws {OperationError} if a member omits a tag that the plan tests, and meets its other conditions
@@ -33,6 +34,41 @@ export async function requireSelectable(
         omittedTags.join(", ")
       } to make room for a critical check`,
       `Nothing was deployed. Repair it first with only -where name=${node}, or leave it out with -where 'name!=${node}'`,
+    );
+  }
+}
+
+/**
+ * Checks that all selected members can take part.
+ *
+ * @throws {OperationError} with one line for each member that cannot
+ */
+export function requireDeployable(
+  { drainMs, where }: RolloutPlan,
+  selected: readonly string[],
+  answers: ReadonlyMap<string, RolloutAnswer>,
+): void {
+  const problems = selected.flatMap((node) => {
+    const inability = answers.get(node)?.inability;
+    return inability === undefined ? [] : [`${node}: ${inability}`];
+  });
+  const hashicorp = selected.filter((node) => !answers.has(node));
+  if (drainMs !== undefined) {
+    problems.push(
+      ...hashicorp.map((node) =>
+        `${node}: it runs HashiCorp's agent, which a rollout cannot drain`
+      ),
+    );
+  }
+  if (problems.length > 0) {
+    const selectsTooMany = Object.keys(where).length === 0 &&
+      problems.length < selected.length;
+    throw new OperationError(
+      "Not all members can take part:",
+      ...problems,
+      ...selectsTooMany
+        ? ["Correct that, or select only the others with -where"]
+        : [],
     );
   }
 }
