@@ -126,7 +126,7 @@ export class Service {
     const { args: [verb, argument = ""], input, pause } = call;
     switch (verb) {
       case "health":
-        return { code: this.isHealthy ? 0 : Number(argument) };
+        return this.isHealthy ? { code: 0 } : { code: 1, output: argument };
       // Like most validators, it finds none of the defects.
       case "validate":
         return { code: /^v\d+$/.test(this.host.read(argument) ?? "") ? 0 : 1 };

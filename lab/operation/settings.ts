@@ -34,9 +34,9 @@ const HTTP_CHECK = {
 export const CHECKS = {
   http: [HTTP_CHECK],
   tcp: [HTTP_CHECK, { name: "port", tcp: `127.0.0.1:${PORTS.web}` }],
-  exec: [{ name: "web", exec: ["site", "health", "2"] }],
-  /** It fails with the exit code 1, as most programs do. That is only a warning. */
-  lenient: [{ name: "web", exec: ["site", "health", "1"] }],
+  exec: [{ name: "web", exec: ["site", "health"] }],
+  /** It only warns if the service fails. */
+  lenient: [{ name: "web", exec: ["site", "health", "WARNING"] }],
   /** The service reports every few seconds. */
   ttl: [HTTP_CHECK, { name: "job", ttl: "15s" }],
   /** A job has reported once, and will do so again tomorrow. */

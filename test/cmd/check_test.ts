@@ -17,7 +17,7 @@ Deno.test("serf check lists, runs and reports, with the exit codes of Nagios", a
   assert.equal(await codeOf("run"), 3);
   const checks = [
     { name: "web", exec: "echo '  sorry,   closed'; echo more; exit 2" },
-    { name: "disk", exec: "echo 95% full; exit 1", service: "files" },
+    { name: "disk", exec: "echo WARNING: 95% full; exit 1", service: "files" },
     { name: "jobs", ttl: "1h", start: "1h" },
     { name: "well", exec: "true" },
   ];
@@ -50,7 +50,7 @@ Deno.test("serf check lists, runs and reports, with the exit codes of Nagios", a
   assert.equal(await codeOf("run"), 2);
   assert.deepEqual((await ask("list"))[1]?.toString().split("\n"), [
     "web           critical  since TIME  sorry, closed",
-    "disk (files)  warning   since TIME  95% full",
+    "disk (files)  warning   since TIME  WARNING: 95% full",
     "jobs          passing   since TIME  3 done",
     "well          passing   since TIME  exit status 0",
     "",

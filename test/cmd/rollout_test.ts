@@ -2,7 +2,13 @@
 
 import assert from "node:assert/strict";
 import { outputsText } from "../../cmd/rollout/output.ts";
-import { BALANCER, CHECKED, Fleet, servers } from "../parts/rollout/fleet.ts";
+import {
+  BALANCER,
+  CHECKED,
+  Fleet,
+  servers,
+  WARNS,
+} from "../parts/rollout/fleet.ts";
 import { testVirtual } from "../tools/virtual/cluster.ts";
 
 /** What a rollout printed last as JSON: its error, and the state of each member. */
@@ -443,7 +449,7 @@ testVirtual(
     const fleet = await Fleet.start(cluster, servers(2, CHECKED));
     cluster.install(
       "health",
-      (_, { name }) => Number(fleet.deployed.get(name)?.release === "bad"),
+      (_, { name }) => fleet.deployed.get(name)?.release === "bad" ? WARNS : 0,
     );
     for (const args of [["bad", "-canary=n0"], ["-resume", "-retry", "bad"]]) {
       const { code, stdout } = await fleet.rollout("n1", "deploy", ...args);

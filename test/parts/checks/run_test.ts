@@ -167,7 +167,16 @@ Deno.test({
   async fn() {
     const results: Record<string, [string, string]> = {
       "echo fine": ["passing", "fine"],
-      "echo full >&2; exit 1": ["warning", "full"],
+      "exit 1": ["critical", "exit status 1"],
+      "echo DISK WARNING - full >&2; exit 1": [
+        "warning",
+        "DISK WARNING - full",
+      ],
+      // `redis-cli -a` prints such a line, also while Redis is down.
+      "echo Warning: unsafe; exit 1": ["critical", "Warning: unsafe"],
+      "echo NO_WARNINGS; exit 1": ["critical", "NO_WARNINGS"],
+      "echo WARNING": ["passing", "WARNING"],
+      "echo WARNING; exit 2": ["critical", "WARNING"],
       "exit 2": ["critical", "exit status 2"],
       "exit 3": ["critical", "exit status 3"],
       "kill $$": ["critical", "signal: terminated"],

@@ -1,6 +1,7 @@
 /** A staged push succeeds only with evidence that members work with its file. */
 
 import assert from "node:assert/strict";
+import { WARNS } from "../rollout/fleet.ts";
 import {
   outcomeOf,
   testVirtual,
@@ -169,15 +170,14 @@ testVirtual(
     const fleet = await startSite(cluster);
     let startsInMs = 0;
     let loaded = { text: "", atMs: 0 };
-    // Like most programs, these checks fail with the exit code 1.
     cluster.install("health", (_, { name }) => {
       const text = fleet.fileOf(name) ?? "";
       if (text !== loaded.text) loaded = { text, atMs: cluster.nowMs };
-      return Number(
-        text === "fatal\n" || cluster.nowMs < loaded.atMs + startsInMs,
-      );
+      const isDown = text === "fatal\n" ||
+        cluster.nowMs < loaded.atMs + startsInMs;
+      return isDown ? WARNS : 0;
     });
-    cluster.install("disk", () => 1);
+    cluster.install("disk", () => WARNS);
     const checks = ["health", "disk"].map((name) => ({ name, exec: [name] }));
     for (const name of ["a", "b"]) await cluster.at(name).reload({ checks });
     await cluster.pause(15_000);

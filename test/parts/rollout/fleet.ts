@@ -7,6 +7,8 @@ import type { Settings, VirtualCluster } from "../../tools/virtual/cluster.ts";
 export const CHECKED: Settings = {
   checks: [{ name: "web", exec: ["health"] }],
 };
+/** The result of a check's program that warns. */
+export const WARNS = { code: 1, output: "WARNING" } as const;
 /** For a member that keeps a load balancer up to date. */
 export const BALANCER: Settings = {
   plugins: [{ use: "exec", command: ["balance"] }],

@@ -7,10 +7,13 @@ import {
   type VirtualCluster,
 } from "../../tools/virtual/cluster.ts";
 import type { VirtualProcess } from "../../tools/virtual/process.ts";
-import { CHECKED, Fleet, OPERATOR } from "./fleet.ts";
+import { CHECKED, Fleet, OPERATOR, WARNS } from "./fleet.ts";
 
-/** What a check finds: an exit code, or no answer. `run` counts its runs since the deploy. */
-export type Behaviour = (age: number, run: number) => number | "hangs";
+/** What a check finds: an exit code, a warning, or no answer. `run` counts its runs since the deploy. */
+export type Behaviour = (
+  age: number,
+  run: number,
+) => number | "warns" | "hangs";
 
 export const STEADY: Behaviour = (): number => 0;
 
@@ -55,6 +58,7 @@ export class Site {
       this.#runCounts.set(deployed, run);
       const behaviour = this.releases.get(deployed.release) ?? STEADY;
       const code = behaviour(this.now - deployed.atMs / 1_000, run);
+      if (code === "warns") return WARNS;
       if (code !== "hangs") return code;
       await pause(Infinity);
       return 0;

@@ -44,7 +44,7 @@ const GOOD: Record<string, readonly [Behaviour, number, ...flags: string[]]> = {
   "restarts twice": [downIn([2, 5], [7, 10]), 46, "-drain", "-drain-wait=0s"],
   "fails one probe": [(_, run) => run === 4 ? 2 : 0, 32],
   "hangs for one probe": [(_, run) => run === 4 ? "hangs" : 0, 50],
-  "warns now and then": [(_, run) => run % 4 === 0 ? 1 : 0, 26],
+  "warns now and then": [(_, run) => run % 4 === 0 ? "warns" : 0, 26],
   "stumbles twice in a long settle time": [
     downIn([37, 40], [75, 78]),
     85,

@@ -360,7 +360,10 @@ testVirtual(
   async (cluster) => {
     cluster.install("health", () => 0);
     const [, web1] = await startSite(cluster, () => CHECKED);
-    web1.install("health", () => ({ code: 1, output: "slow\nsecond line" }));
+    web1.install("health", () => ({
+      code: 1,
+      output: "WARNING: slow\nsecond line",
+    }));
     const warning = await doctor(web1, "services");
     assert.match(
       await follow(web1, warning.advice, "check list"),
