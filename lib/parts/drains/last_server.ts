@@ -133,7 +133,7 @@ export function serversOf(
   port = "",
 ): string[] {
   return trafficOf(assuming(list, drained, undrained), servicePortAt(port))
-    .filter((each) => each.state === "active" && each.tier === "A")
+    .filter((each) => each.state === "active" && each.obstacle === undefined)
     .map(({ member }) => member.name);
 }
 

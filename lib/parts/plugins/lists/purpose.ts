@@ -140,7 +140,7 @@ function trafficListing(
 }
 
 function holdOf(traffic: readonly TrafficDecision[]): Held | undefined {
-  const hasHealthy = traffic.some(({ tier }) => tier === "A");
+  const hasHealthy = traffic.some(({ obstacle }) => obstacle === undefined);
   const held = traffic.filter((each) => isHeld(each, hasHealthy));
   return held.length === 0 ? undefined : shrinkHoldOf(held, toWallMs);
 }
