@@ -147,7 +147,10 @@ export class Balancer {
     const own = this.#world.balancer.isServer
       ? { ...BALANCER, tags }
       : BALANCER;
-    engine.handleMembers([[own.name, this.#memberOf(own)]], nowMs);
+    engine.handleMembers(
+      [[own.name, this.#memberOf(own, wallMs(nowMs))]],
+      nowMs,
+    );
     this.#agent = { engine, list: engine.open(WEB, "run", nowMs) };
   }
 
@@ -157,8 +160,9 @@ export class Balancer {
     const { engine, list } = this.#agent;
     engine.handleSilence(this.#gossip.hearsNobody(nowMs));
     if (reports.length > 0) {
+      const sinceMs = engine.memberStates.wallMs(nowMs);
       engine.handleMembers(
-        reports.map((each) => [each.name, this.#memberOf(each)]),
+        reports.map((each) => [each.name, this.#memberOf(each, sinceMs)]),
         nowMs,
       );
     }
@@ -197,8 +201,8 @@ export class Balancer {
     }
   }
 
-  #memberOf(report: Report): ViewMember {
-    const member = this.#views.viewMemberOf(report);
+  #memberOf(report: Report, sinceMs: number): ViewMember {
+    const member = this.#views.viewMemberOf(report, sinceMs);
     return report.isUnreachable ? { ...member, isUnreachable: true } : member;
   }
 }

@@ -68,7 +68,11 @@ const TROUBLES: Readonly<Record<string, (occasion: Occasion) => void>> = {
 export function operationOf(
   seed: number,
   kind: ServiceKind,
-): { readonly world: World; readonly story: readonly string[] } {
+): {
+  readonly world: World;
+  readonly story: readonly string[];
+  readonly hasWrongChecks: boolean;
+} {
   const world = new World(seed, kind);
   const { random } = world;
   const pick = <T>(...items: T[]): T => items[random.below(items.length)] as T;
@@ -80,6 +84,7 @@ export function operationOf(
       all.length - servers.length
     } backups, ${others.length} others`,
   ];
+  let hasWrongChecks = false;
   const reused = new Set<Machine>();
   for (let count = pick(2, 3); count > 0; count--) {
     const atS = 10 + world.upTo(pick(20, 120, 400));
@@ -89,6 +94,7 @@ export function operationOf(
       each === first || world.upTo(1) < share
     );
     const [title, trouble] = pick(...Object.entries(TROUBLES));
+    hasWrongChecks ||= trouble === TROUBLES["checks are wrong"];
     story.push(
       `${atS.toFixed(0)} s, for ${forS} s: ${title}; ${
         hit.map(({ name }) => name)
@@ -118,5 +124,5 @@ export function operationOf(
       },
     });
   }
-  return { world, story };
+  return { world, story, hasWrongChecks };
 }

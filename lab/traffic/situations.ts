@@ -77,6 +77,14 @@ function retiredThenChecksFail(
   world.set(130, w(1, 2, 3), CHECK_WRONG);
 }
 
+function onlyFirstRecovers(
+  world: World,
+  w: (...numbers: number[]) => Machine[],
+): void {
+  world.set(10, w(), SICK);
+  world.set(100, w(1), { service: "ok" });
+}
+
 export const SITUATIONS: readonly Situation[] = [
   oneOfFour("service killed", (world, w) => world.set(10, w(1), DEAD)),
   oneOfFour("agent crashed", (world, w) => world.set(10, w(1), CRASHED)),
@@ -344,6 +352,7 @@ export const SITUATIONS: readonly Situation[] = [
     servers: 4,
     atS: 100,
     right: FOUR,
+    wrong: "w1",
     story: (world, w) => world.set(10, w(2, 3, 4), CHECK_WRONG),
   },
   {
@@ -351,8 +360,34 @@ export const SITUATIONS: readonly Situation[] = [
     servers: 4,
     atS: 100,
     right: "w1",
-    wrong: FOUR,
     story: (world, w) => world.set(10, w(2, 3, 4), SICK),
+  },
+  {
+    title:
+      "all answer with errors for 11 minutes, and their checks recover one by one",
+    servers: 4,
+    atS: 715,
+    right: FOUR,
+    story(world, w) {
+      world.set(10, w(), SICK);
+      world.set(690, w(), { service: "ok" });
+      world.during(680, 45, w(2, 3, 4), [CHECK_WRONG, { isCheckWrong: false }]);
+    },
+  },
+  {
+    title: "all answer with errors, and w1 has just recovered",
+    servers: 4,
+    atS: 125,
+    right: "w1",
+    wrong: FOUR,
+    story: onlyFirstRecovers,
+  },
+  {
+    title: "all answer with errors, and w1 has recovered a minute ago",
+    servers: 4,
+    atS: 160,
+    right: "w1",
+    story: onlyFirstRecovers,
   },
   {
     title: "three of four answer with errors for over 10 minutes",

@@ -48,26 +48,27 @@ Deno.test("no server gets 100 empty connections in a row within a day, which Mar
   }
 });
 
-/** The means of release 0.2.1 in the same operations, from `main.ts --runs 200 --kind tcp --against`. */
-const RELEASED = { runs: 200, deadOrWrong: 44.6, short: 25.5 };
+const RUNS = 200;
+/**
+ * Means of releases in the same operations. `deadOrWrong` is that of 0.2.1, and the others are those
+ * of 0.3.0. `short` leaves out the operations with wrong checks, which the policy trusts.
+ */
+const RELEASED = { deadOrWrong: 44.6, sick: 2.16, short: 22.7 };
 
-Deno.test("seeded operations: half the requests to dead or wrong services, and lists about as long", async () => {
+Deno.test("seeded operations: fewer requests fail, and lists are about as long unless checks are wrong", async () => {
   using folder = tempFolder({});
   const options = { serversPath: `${folder.path}/servers` };
-  const mean = { deadOrWrong: 0, short: 0 };
-  for (let seed = 1; seed <= RELEASED.runs; seed++) {
-    const { dead, wrong, short } = await play(
-      operationOf(seed, "tcp").world,
-      VIEWS,
-      options,
-    );
-    mean.deadOrWrong += (dead + wrong) / RELEASED.runs;
-    mean.short += short / RELEASED.runs;
+  const mean = { deadOrWrong: 0, sick: 0, short: 0 };
+  for (let seed = 1; seed <= RUNS; seed++) {
+    const { world, hasWrongChecks } = operationOf(seed, "tcp");
+    const { dead, wrong, sick, short } = await play(world, VIEWS, options);
+    mean.deadOrWrong += (dead + wrong) / RUNS;
+    mean.sick += sick / RUNS;
+    if (!hasWrongChecks) mean.short += short / RUNS;
   }
-  assert.ok(
-    mean.deadOrWrong <= RELEASED.deadOrWrong / 2,
-    `${mean.deadOrWrong}`,
-  );
+  const text = JSON.stringify(mean);
+  assert.ok(mean.deadOrWrong <= RELEASED.deadOrWrong / 2, text);
+  assert.ok(mean.sick < RELEASED.sick, text);
   // A few long incidents make this mean, so it varies with the seeds.
-  assert.ok(mean.short <= 1.05 * RELEASED.short, `${mean.short}`);
+  assert.ok(mean.short <= 1.05 * RELEASED.short, text);
 });

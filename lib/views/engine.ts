@@ -23,7 +23,7 @@
 
 import type { Timed } from "../kit/engine.ts";
 import type { Selector } from "../selection/selection.ts";
-import { MemberStates } from "./member_states.ts";
+import { MemberStates, newOutage } from "./member_states.ts";
 import {
   PORT_PROBE_TIMEOUT_MS,
   type PortProbe,
@@ -405,8 +405,7 @@ export class ViewEngine implements Timed {
     if (failure === undefined || atMs === undefined) {
       return this.memberStates.member(name);
     }
-    const outage = { atMs, isExpired: false, port: "unprobed", rules } as const;
-    return { ...failure, outage };
+    return { ...failure, outage: newOutage(rules, atMs) };
   }
 
   // --- Operators ------------------------------------------------------------------

@@ -12,10 +12,9 @@
 
 import type { MemberStates } from "./member_states.ts";
 import {
-  countsAsResponsive,
   isAgentDown,
   isLeaving,
-  portStateOf,
+  isResponsive,
   roleOfMember,
   type ViewMember,
 } from "./member.ts";
@@ -123,7 +122,7 @@ export function evictOlderOutages(
     const fromMs = (lastMs.get(roleOfMember(member)) ?? -Infinity) -
       memberStates.rules.viewShrinkWindowMs;
     const mayHaveTier = !isAgentDown(member) ||
-      !isLeaving(member) && countsAsResponsive(portStateOf(member));
+      !isLeaving(member) && isResponsive(member);
     if (!mayHaveTier && outage.atMs < fromMs) {
       memberStates.setOutage(name, undefined);
     }

@@ -56,6 +56,13 @@ export interface ViewMember extends Member {
    */
   readonly lastFailure?: ViewMember;
   /**
+   * When it recovered, on the monotonic clock, and its state until then. Set for `GRACE_MS`, if
+   * another member was critical.
+   */
+  readonly recovery?:
+    | { readonly atMs: number; readonly before: ViewMember }
+    | undefined;
+  /**
    * Set if it flaps, and is therefore shown as it was at its last failure. The text is
    * human-readable: "failed 3 times within 10 min, and stays out until it has been healthy for 1
    * min".
@@ -89,6 +96,9 @@ export interface Outage {
   >;
 }
 
+/** How long critical servers can keep their traffic after a time without a healthy server. */
+export const GRACE_MS = 30_000;
+
 /** The result of the port probes so far; see `port_probes.ts`. */
 export type PortState = "unprobed" | "answers" | "silent" | "broken";
 
@@ -113,8 +123,8 @@ export function observedOutageOf({ outage }: ViewMember): Outage | undefined {
 }
 
 /** A port counts as responsive until a probe shows otherwise. */
-export function countsAsResponsive(state: PortState): boolean {
-  return state === "answers" || state === "unprobed";
+export function isResponsive(member: ViewMember, port?: number): boolean {
+  return ["answers", "unprobed"].includes(portStateOf(member, port));
 }
 
 /** The service that a member describes in its tags. */

@@ -2,12 +2,13 @@
  * Tracks the state of every member for the views of one agent.
  *
  * The node's member table has only the current status and tags. The traffic policy (`traffic.ts`)
- * also needs history, so this file adds two records to each member:
+ * also needs history, so this file adds three records to each member:
  *
  * - `Outage`: when the member stopped accepting traffic, and whether its ports still respond. A
  *   server list can retain an unhealthy member only while it has this record. An outage expires
  *   after `views.hold`; `eviction.ts` decides when it is deleted.
  * - `FailureRecord`: the member's recent failures, for flap damping (`flaps.ts`).
+ * - Its last recovery, from which a list infers that it just had no healthy server.
  *
  * A member is "known" while it is in the node's member table. A "forgotten" member is no longer in
  * that table, but is still tracked here because a server list may need it.
@@ -18,6 +19,7 @@ import { type FailureRecord, recordAfter } from "./flaps.ts";
 import {
   acceptsLessTraffic,
   acceptsTraffic,
+  GRACE_MS,
   isAgentDown,
   observedOutageOf,
   type Outage,
@@ -35,6 +37,7 @@ export interface MemberStateEntry extends FailureRecord {
    * that failure, so `view` still holds the state from before it.
    */
   readonly ignoredFailure?: ViewMember;
+  readonly recovery?: ViewMember["recovery"];
 }
 
 export class MemberStates {
@@ -125,12 +128,15 @@ export class MemberStates {
     if (observed !== undefined || isFullyServing(member)) {
       this.#released.delete(member.name);
     }
-    // A released member gets no record for its critical check, because the traffic policy could
-    // then choose it again as a last resort.
-    const outage = observed ??
-      (this.#released.has(member.name)
-        ? undefined
-        : unobservedOutageOf(member, this.rules, nowMs));
+    // A live member with a critical check gets a record even if this agent has not seen it fail,
+    // so that its ports are probed, and the traffic policy can use it as a last resort. A release
+    // must prevent that.
+    const isUnseen = isCritical(member) && !isAgentDown(member) &&
+      !this.#released.has(member.name);
+    const outage: Outage | undefined = observed ??
+      (isUnseen
+        ? { ...newOutage(this.rules, nowMs), isUnseen, isExpired: true }
+        : undefined);
     const isPending = member.status === "alive" &&
       member.service.checks.values().some(({ isPending }) => isPending);
     // Views open on demand, so a member that is new here may have joined long ago.
@@ -141,11 +147,31 @@ export class MemberStates {
       ? { ...member, pendingSinceMs: known?.view.pendingSinceMs ?? firstMs }
       : member;
     const view = outage === undefined ? timed : { ...timed, outage };
-    const entry = known
-      ? recordAfter(known, view, this.rules, nowMs)
-      : { view };
+    const entry = {
+      ...recordAfter(known ?? { view }, view, this.rules, nowMs),
+      recovery: this.#recoveryAfter(known, member, firstMs),
+    };
     this.setEntry(entry);
     return entry;
+  }
+
+  /** Records a change for the better, if a critical server may keep its traffic after it. */
+  #recoveryAfter(
+    known: MemberStateEntry | undefined,
+    member: ViewMember,
+    atMs: number,
+  ) {
+    const before: ViewMember = known?.view ?? { ...member, status: "none" };
+    // A side service must not hide that the main service has just recovered.
+    const isSide = acceptsTraffic(before) && graceEndMs(known) > atMs;
+    const isBetter = before.service.weight === 0 ||
+      acceptsLessTraffic(member, before) && !isSide;
+    // A restored member may have been healthy all the time.
+    const isNeeded = isBetter && !before.isRestored &&
+      this.#inOutage.values().some((each) =>
+        each.name !== member.name && isCritical(each)
+      );
+    return isNeeded ? { atMs, before } : known?.recovery;
   }
 
   setEntry(entry: MemberStateEntry): void {
@@ -219,6 +245,11 @@ export class MemberStates {
   }
 }
 
+/** Until when the traffic policy gets a member's last recovery. */
+export function graceEndMs(entry: MemberStateEntry | undefined): number {
+  return (entry?.recovery?.atMs ?? -Infinity) + GRACE_MS;
+}
+
 export interface MemberInOutage extends ViewMember {
   readonly outage: Outage;
 }
@@ -241,9 +272,7 @@ function outageAfter(
   // member that already accepts no traffic must not restart it.
   const startsOutage = before.service.weight > 0 && acceptsTraffic(before) &&
     (!hasWeight || acceptsLessTraffic(before, after));
-  if (startsOutage) {
-    return { atMs: nowMs, isExpired: false, port: "unprobed", rules };
-  }
+  if (startsOutage) return newOutage(rules, nowMs);
   // A full recovery ends the outage. An unhealthy member without a record was evicted or never seen
   // healthy, and must not gain a priority tier from this change.
   if (isFullyServing(after) || before.outage === undefined) return undefined;
@@ -258,21 +287,12 @@ function outageAfter(
     : before.outage;
 }
 
-/**
- * Creates the outage record for a live member with a critical check whose failure this agent has no
- * record of; `undefined` for any other member. With this record its ports are probed, so that point
- * 3 of the traffic policy can use it as a last resort.
- */
-function unobservedOutageOf(
-  member: ViewMember,
-  rules: ViewSettings,
-  nowMs: number,
-): Outage | undefined {
-  const isCritical = member.service.checks.values()
-    .some(({ state }) => state === "critical");
-  return isCritical && !isAgentDown(member)
-    ? { atMs: nowMs, isUnseen: true, isExpired: true, port: "unprobed", rules }
-    : undefined;
+export function newOutage(rules: ViewSettings, atMs: number): Outage {
+  return { atMs, isExpired: false, port: "unprobed", rules };
+}
+
+function isCritical({ service }: ViewMember): boolean {
+  return service.checks.values().some(({ state }) => state === "critical");
 }
 
 /** Whether a member has a positive weight and accepts traffic for all its services. */

@@ -9,7 +9,7 @@ export const VIEW_METRICS = new MetricSet({
   ),
   held: gauge(
     "agent.view.held",
-    "Views that retain failed or critical members, or show nothing yet. If it stays above 0, most servers of a list are not healthy, or this node is cut off",
+    "Views that retain failed or critical members, or show nothing yet. If it stays above 0, a list has no healthy server or few live agents, or this node is cut off",
   ),
   holds: counter(
     "agent.view.holds",

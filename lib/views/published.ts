@@ -138,11 +138,6 @@ export interface TrafficStatus {
   readonly getsTraffic: boolean;
   /** The reason against giving it traffic; absent if there is none. */
   readonly obstacle?: Obstacle | "standby";
-  /**
-   * Set if its check was already failing when this agent first saw it. Agents that saw it healthy
-   * may still retain it.
-   */
-  readonly isUnseen?: true;
   /** Why and until when it gets traffic in spite of the obstacle: `because ..., until ...`. */
   readonly retained?: string;
   /** Set if its agent is down, but the last probe of its service port succeeded. */

@@ -41,7 +41,7 @@ export const VIEW_SETTINGS = {
     ...PERCENT,
     key: "views.shrink_percent",
     effect:
-      "If more than this percentage of the servers in a load balancer's server list are unhealthy but their ports respond, the list retains them; 100 turns this off",
+      "If more than this percentage of a list's servers are unhealthy, the list retains those whose agent is down but whose port responds. For 30 s after a time without a healthy server, it also retains critical servers; 100 turns both off",
   },
   viewShrinkWindowMs: time(
     "views.shrink_window",
@@ -57,7 +57,7 @@ export const VIEW_SETTINGS = {
   viewHoldMs: time(
     "views.hold",
     600_000,
-    "Longest time that server lists retain unhealthy servers, unless no server is healthy",
+    "Longest time that server lists retain a server whose agent is down, unless no server is healthy",
   ),
   viewPortProbes: {
     kind: "boolean",

@@ -5,7 +5,7 @@
  *
  * The policy is a pure function of the member states. It reads no clock and does not depend on
  * earlier results. `member_states.ts` and `eviction.ts` maintain the outage records, and `port_probes.ts` probes
- * the ports. Servers are ranked in priority tiers:
+ * the ports. Servers that were seen healthy are ranked in priority tiers:
  *
  * | Tier | Server state                                                 |
  * | ---- | ------------------------------------------------------------ |
@@ -16,29 +16,30 @@
  * 1. A server list contains the best non-empty tier. While it contains fewer than half of all
  *    servers that have a tier, the next tier is added. Backups serve only if a backup is in a
  *    better tier than every regular server.
- * 2. A server stays in tier B or C for `views.hold`. While no server is healthy, that timer is
+ * 2. While a server is healthy, tier C only counts, and gets no traffic. After a time without a
+ *    healthy server, this point waits for `GRACE_MS`, so that the first to recover is not overrun.
+ * 3. A server stays in tier B or C for `views.hold`. While no server is healthy, that timer is
  *    paused at the moment when the last server became unhealthy.
- * 3. If no server has a tier, traffic goes to the live servers whose ports respond, even if they
+ * 4. If no server has a tier, traffic goes to the live servers whose ports respond, even if they
  *    were never healthy. If there are none, it goes to the last-known-good servers, whose outages
  *    began within `views.shrink_window` of the most recent outage.
  *
  * An unhealthy server that gets traffic is "retained". A member that has left has a tier only
- * while no server is healthy, and only if it is a last-known-good server.
- *
- * An isolated agent ignores failures altogether (`engine.ts`).
+ * while no server is healthy, and only if it is a last-known-good server. An isolated agent ignores
+ * failures altogether (`engine.ts`).
  *
  * Source: Envoy's panic threshold, applied only to servers whose ports respond.
  */
 
 import {
   acceptsTraffic,
-  countsAsResponsive,
+  GRACE_MS,
   isAgentDown,
   isLeaving,
+  isResponsive,
   observedOutageOf,
   type Outage,
   ownHealthOf,
-  portStateOf,
   roleOfMember,
   type ViewMember,
 } from "./member.ts";
@@ -54,8 +55,6 @@ export type Obstacle =
   | "port"
   | "weight"
   | "flapping";
-
-export type PriorityTier = "A" | "B" | "C";
 
 /** Why a server list retains a server in spite of an obstacle. */
 export type RetentionCause = "tooFewHealthy" | "noneHealthy" | "lastServer";
@@ -80,9 +79,10 @@ export interface TrafficDecision {
   readonly state: "active" | "standby" | "out";
   /** `undefined` for a healthy server. */
   readonly obstacle: Obstacle | undefined;
-  readonly tier: PriorityTier | undefined;
   /** Set if it is active in spite of its obstacle. */
-  readonly need: RetentionCause | undefined;
+  readonly need?: RetentionCause;
+  /** When its retention times out, on the monotonic clock; `undefined` if it has no time limit. */
+  readonly untilMs?: number | undefined;
   /**
    * The service port; `undefined` if the member has none, or the subscriber does
    * not use ports.
@@ -105,17 +105,16 @@ interface Candidate {
   readonly outage: Outage | undefined;
   /** Whether it has an outage record of any kind, and the list's port counts as responsive. */
   readonly answers: boolean;
-  tier: PriorityTier | undefined;
-  isActive: boolean;
+  readonly recovery: { atMs: number; before: Candidate } | undefined;
+  tier?: typeof TIERS[number] | undefined;
 }
 
 const ADDRESS_ONLY: ServicePort = { service: "", port: undefined };
-const TIERS: readonly PriorityTier[] = ["A", "B", "C"];
+const TIERS = ["A", "B", "C"] as const;
 
 /**
- * Decides which of a group of interchangeable members get traffic.
+ * Decides which of a group of interchangeable members, in any status, get traffic.
  *
- * @param members the members, in any status
  * @param servicePortOf returns a member's service and port; omit it for a subscriber that
  *   passes on only addresses
  * @returns an entry for each member, in the same order
@@ -130,43 +129,72 @@ export function trafficOf(
     candidateOf(member, servicePorts[i] as ServicePort, needsPort)
   );
   const allowed = all.filter(({ isAllowed }) => isAllowed);
-  const isAnyHealthy = allowed.some((each) =>
-    !each.isAgentDown && !each.isCritical
-  );
   // Drained members count here. Otherwise draining the last server would bring back members whose
   // outages began long ago.
-  const lastMs = isAnyHealthy ? undefined : all.reduce(
-    (ms, { outage }) => Math.max(ms, outage?.atMs ?? -Infinity),
-    -Infinity,
-  );
-  for (const each of allowed) each.tier = tierOf(each, lastMs);
+  const lastMs = allowed.some(isHealthy)
+    ? undefined
+    : Math.max(...all.map(outageStartMs));
+  const gap = lastMs === undefined ? recentGapOf(all) : undefined;
+  const graceOf = (each: Candidate) =>
+    gap && !each.isAgentDown && isDownSince(each, gap.endMs) ? gap : undefined;
+  for (const each of allowed) {
+    each.tier = tierOf(each, graceOf(each)?.startMs ?? lastMs);
+  }
   const { chosen, need } = choose(allowed, lastMs);
-  for (const each of chosen) each.isActive = true;
+  const mayServe = (each: Candidate) =>
+    !each.isCritical || lastMs !== undefined || graceOf(each);
+  const active = new Set(chosen.filter(mayServe));
   return all.map((each): TrafficDecision => {
-    const { member, obstacle, tier, port, isActive } = each;
-    const standsBy = each.isBackup && tier === "A";
-    const state = isActive ? "active" : standsBy ? "standby" : "out";
-    const isRetained = isActive && obstacle !== undefined;
-    return {
-      member,
-      state,
-      obstacle,
-      tier,
-      need: isRetained ? need : undefined,
-      port,
-    };
+    const { member, obstacle, port, outage, isAgentDown, hasLeft } = each;
+    const standsBy = each.isBackup && obstacle === undefined;
+    const state = active.has(each) ? "active" : standsBy ? "standby" : "out";
+    const decision = { member, state, obstacle, port } as const;
+    if (state !== "active" || obstacle === undefined) return decision;
+    const isTimed = need === "tooFewHealthy"
+      ? isAgentDown
+      : need === "lastServer" && hasLeft;
+    const untilMs = isTimed
+      ? outage && outage.atMs + outage.rules.viewHoldMs
+      : graceOf(each)?.untilMs;
+    return { ...decision, need, untilMs };
   });
+}
+
+/** A flapping server counts as healthy here, because it works now. */
+function isHealthy(each: Candidate): boolean {
+  return each.isAllowed && !each.isAgentDown && !each.isCritical;
+}
+
+/** Whether a server has been unhealthy since before this time. */
+function isDownSince(each: Candidate, atMs: number): boolean {
+  return !isHealthy(each) && outageStartMs(each) < atMs;
+}
+
+function outageStartMs({ outage }: Candidate): number {
+  return outage?.atMs ?? -Infinity;
+}
+
+/** The latest time without a healthy server, if it has ended within `GRACE_MS`. */
+function recentGapOf(all: readonly Candidate[]) {
+  const before = (each: Candidate, ms: number) =>
+    each.recovery && each.recovery.atMs >= ms ? each.recovery.before : each;
+  const endMs = all.flatMap(({ recovery }) => recovery?.atMs ?? [])
+    .sort((a, b) => b - a)
+    .find((ms) => all.every((each) => isDownSince(before(each, ms), ms)));
+  if (endMs === undefined) return undefined;
+  const starts = all.map((each) => outageStartMs(before(each, endMs)));
+  return { startMs: Math.max(...starts), endMs, untilMs: endMs + GRACE_MS };
 }
 
 /**
  * Assigns a server's priority tier, with the policy's time limit for tiers B and C.
  *
- * @param lastMs when the most recent outage began; `undefined` while any server is healthy
+ * @param lastMs when that timer was paused; `undefined` if it runs
  */
 function tierOf(
   { obstacle, isCritical, hasLeft, outage, answers }: Candidate,
   lastMs: number | undefined,
-): PriorityTier | undefined {
+): Candidate["tier"] {
   if (obstacle === undefined) return "A";
   if (obstacle === "flapping") return "B";
   if (outage === undefined || !answers) return undefined;
@@ -178,28 +206,20 @@ function tierOf(
   return isCritical ? "C" : "B";
 }
 
-/** Chooses the servers that get traffic, by points 1 and 3 of the policy. */
+/** Chooses the servers by points 1 and 4 of the policy. */
 function choose(
   allowed: readonly Candidate[],
   lastMs: number | undefined,
 ): { readonly chosen: readonly Candidate[]; readonly need: RetentionCause } {
-  const best = TIERS.find((tier) => allowed.some((each) => each.tier === tier));
+  const need = lastMs === undefined ? "tooFewHealthy" : "noneHealthy";
+  const tiers = TIERS.map((id) => allowed.filter(({ tier }) => tier === id));
+  const [best] = tiers.flatMap(regularFirst);
   if (best !== undefined) {
-    const need = lastMs === undefined ? "tooFewHealthy" : "noneHealthy";
-    const isBackup = !allowed.some((each) =>
-      each.tier === best && !each.isBackup
-    );
-    const tiered = allowed.filter((each) =>
-      each.tier !== undefined && each.isBackup === isBackup
-    );
-    return { chosen: bestTiers(tiered), need };
+    const isPeer = ({ isBackup }: Candidate) => isBackup === best.isBackup;
+    return { chosen: bestTiers(tiers.map((all) => all.filter(isPeer))), need };
   }
-  const live = allowed.filter(({ isAgentDown, answers }) =>
-    !isAgentDown && answers
-  );
-  if (live.length > 0) {
-    return { chosen: regularFirst(live), need: "noneHealthy" };
-  }
+  const live = allowed.filter((each) => !each.isAgentDown && each.answers);
+  if (live.length > 0) return { chosen: regularFirst(live), need };
   const last = allowed.filter(({ outage, hasLeft }) =>
     outage !== undefined && !(hasLeft && outage.isExpired) &&
     outage.atMs >= (lastMs ?? Infinity) - outage.rules.viewShrinkWindowMs
@@ -208,17 +228,14 @@ function choose(
 }
 
 /** Adds tiers, best first, until at most `views.shrink_percent` of the servers are excluded. */
-function bestTiers(tiered: readonly Candidate[]): readonly Candidate[] {
+function bestTiers(tiers: readonly Candidate[][]): readonly Candidate[] {
+  const all = tiers.flat();
   // Every server below tier A has an outage record, and all records share the same settings.
-  const rules = tiered.find(({ outage }) => outage !== undefined)?.outage
-    ?.rules;
-  const leftOutMax = tiered.length * (rules?.viewShrinkPercent ?? 100) / 100;
-  let chosen: readonly Candidate[] = [];
-  for (const tier of TIERS) {
-    chosen = chosen.concat(tiered.filter((each) => each.tier === tier));
-    if (chosen.length > 0 && tiered.length - chosen.length <= leftOutMax) break;
-  }
-  return chosen;
+  const rules = all.find(({ outage }) => outage)?.outage?.rules;
+  const percent = 100 - (rules?.viewShrinkPercent ?? 100);
+  const needed = Math.max(1, all.length * percent / 100);
+  const unions = tiers.map((_, i) => tiers.slice(0, i + 1).flat());
+  return unions.find(({ length }) => length >= needed) ?? all;
 }
 
 function regularFirst(servers: readonly Candidate[]): readonly Candidate[] {
@@ -235,7 +252,7 @@ function candidateOf(
   const { isDraining, isBackup, weight } = actualState.service;
   const isCritical = ownHealthOf(actualState, service).state === "critical";
   const lacksPort = needsPort && port === undefined;
-  const { lastFailure } = actualState;
+  const { lastFailure, recovery } = actualState;
   const isFlapping = lastFailure !== undefined &&
     !acceptsTraffic(lastFailure, service);
   return {
@@ -253,9 +270,11 @@ function candidateOf(
       ? undefined
       : observedOutageOf(actualState) ?? lastFailure?.outage,
     answers: (actualState.outage ?? lastFailure?.outage) !== undefined &&
-      countsAsResponsive(portStateOf(actualState, port)),
-    tier: undefined,
-    isActive: false,
+      isResponsive(actualState, port),
+    recovery: recovery && {
+      atMs: recovery.atMs,
+      before: candidateOf(recovery.before, { service, port }, needsPort),
+    },
   };
 }
 

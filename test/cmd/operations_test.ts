@@ -102,7 +102,7 @@ const INCIDENTS: Readonly<
   }],
   held: ["All services are down", {
     detail:
-      "its check web has failed. The server lists retain it because no server is healthy (check critical, port answers), until enough are healthy",
+      "its check web has failed. The server lists retain it because no server is healthy (check critical, port answers), until at most 30 s after one is healthy",
   }],
   flaps: ["A service or member flaps", {
     detail: "failed 3 times within 10 min",

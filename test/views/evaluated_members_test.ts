@@ -91,7 +91,7 @@ function assertFull(evaluated: EvaluatedMembers, nowMs: number): boolean {
         entry,
         traffic,
         current: withTrafficFlag(entry.ignoredFailure ?? entry.view, traffic),
-        shown: shownMember(entry, traffic, { isShownHealthy: false, nowMs }),
+        shown: shownMember(entry, traffic, nowMs),
       };
     }),
   );

@@ -91,3 +91,10 @@ Deno.test("members that left or were always well have no past", () => {
   cluster.advance(1_000);
   assert.match(young(), /^a b:left c:left d:left x1 /);
 });
+
+Deno.test("a first view does not take a server that was always healthy for one that has just recovered", () => {
+  const { cluster, set, young } = observed();
+  set("alive", "b c d", CRITICAL);
+  cluster.advance(5_000);
+  assert.match(young(), /^a b! c! d! x1 /);
+});

@@ -53,7 +53,6 @@ Deno.test("serf why does not say that a check without a result has failed", () =
     traffic: {
       getsTraffic: false,
       obstacle: "check",
-      isUnseen: true,
       lists: [],
     },
   });

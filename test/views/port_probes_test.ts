@@ -141,7 +141,7 @@ Deno.test("a server list with a port number probes that number", () => {
   }));
   const list = cluster.open(BY_ROLE);
   cluster.engine.usePorts(list, ["", "9000"], cluster.nowMs);
-  cluster.set("alive", "b c d", CRITICAL);
+  cluster.set("failed", "b c d");
   cluster.advance(1_000);
   assert.deepEqual(
     [servers(list, "9000"), servers(list, "")],
@@ -180,12 +180,15 @@ Deno.test("the replies decide as the table of the page says", () => {
       ["alive", { service: "none" }, true],
     ];
   for (const [status, replies, isKept] of cases) {
-    const { cluster } = site(() => replies);
+    const { cluster } = site(({ name }) =>
+      name === "a" ? { service: "accepted" } : replies
+    );
     const list = cluster.open(BY_ROLE);
-    cluster.set(status, "b c d", status === "alive" ? CRITICAL : WEB);
+    if (status === "alive") cluster.set(status, "a b c d", CRITICAL);
+    else cluster.set(status, "b c d");
     cluster.advance(10_000);
     assert.equal(
-      shown(list) === "a b* c* d* | shrink",
+      shown(list).endsWith(" b* c* d* | shrink"),
       isKept,
       JSON.stringify([status, replies]),
     );
@@ -208,9 +211,10 @@ Deno.test("after three failed port probes a member whose agent is down stays out
     assert.equal(shown(list), "a b:failed c:failed d:failed");
     cluster.advance(60_000);
     assert.equal(shown(list), wanted);
-    cluster.set("alive", "b c d", CRITICAL);
+    cluster.replies = () => ({ service: "accepted" });
+    cluster.set("alive", "a b c d", CRITICAL);
     cluster.advance(1_000);
-    assert.equal(shown(list), "a b* c* d* | shrink");
+    assert.equal(shown(list), "a* b* c* d* | shrink");
   }
 });
 

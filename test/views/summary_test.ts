@@ -41,7 +41,11 @@ const CASES: readonly (readonly [(cluster: FakeCluster) => void, string])[] = [
   [(c) => c.set("failed", "w2"), "warn web: 2 of 3 get traffic; w2 has failed"],
   [
     (c) => c.set("alive", "w1 w2", CRITICAL),
-    "fail web: 1 of 3 healthy, but 3 still get traffic; w1 and w2 fail their check http",
+    "warn web: 1 of 3 gets traffic; w1 and w2 fail their check http",
+  ],
+  [
+    (c) => c.set("failed", "w1 w2"),
+    "fail web: 1 of 3 healthy, but 3 still get traffic; w1 and w2 have failed",
   ],
   [
     (c) => c.set("failed", ALL),

@@ -24,7 +24,7 @@ function working({ published }: StableList): string {
     .map(({ name }) => name).join(" ");
 }
 
-Deno.test("a member whose check fails gets no traffic, unless most fail with it", () => {
+Deno.test("a member whose check fails gets no traffic, unless all fail with it", () => {
   const cluster = webServers();
   const list = cluster.open({ tags: new Map([["role", "web"]]) });
   const trafficStatusOf = (name: string) =>
@@ -42,7 +42,7 @@ Deno.test("a member whose check fails gets no traffic, unless most fail with it"
     getsTraffic: true,
     obstacle: "check",
     retained:
-      "because no server is healthy (check critical), until enough are healthy",
+      "because no server is healthy (check critical), until at most 30 s after one is healthy",
   };
   assert.deepEqual(trafficStatusOf("a"), kept);
   assert.equal(current(list), "a! b! c! d! e!");
@@ -51,13 +51,9 @@ Deno.test("a member whose check fails gets no traffic, unless most fail with it"
   cluster.advance(1_000);
   assert.equal(list.published, before, "the list has not changed");
   cluster.advance(600_000);
-  assert.deepEqual(trafficStatusOf("a"), {
-    ...kept,
-    retained:
-      "because no server is healthy (check critical), until one is healthy",
-  });
+  assert.deepEqual(trafficStatusOf("a"), kept);
   cluster.set("alive", "e", WEB);
-  cluster.advance(250);
+  cluster.advance(30_000);
   assert.deepEqual(trafficStatusOf("a"), {
     getsTraffic: false,
     obstacle: "check",

@@ -90,11 +90,20 @@ Deno.test("a server list takes the next priority tier while it has fewer than ha
     ["a, b, c failed @1, d failed @1", "a b"],
     ["a, b failed @1, c failed @1", "a b c"],
     [`a, b failed @1, c ${UNHEALTHY} @1, d ${UNHEALTHY} @1`, "a b"],
-    [`a, b ${UNHEALTHY} @1, c ${UNHEALTHY} @1`, "a b c"],
+    [`a, b failed @1, c ${UNHEALTHY} @1`, "a b"],
+    [`a failed @1, b ${UNHEALTHY} @1, c ${UNHEALTHY} @1`, "a b c"],
     [`a failed @1, b failed ${UNHEALTHY} @1`, "a"],
     ["a, b failed @1, c failed @1 silent", "a"],
     [`a, b ${UNHEALTHY} @1, c ${UNHEALTHY}`, "a"],
     ["a, b left @1, c left @1", "a"],
+  ]);
+});
+
+Deno.test("while a server is healthy, a server with a critical check gets no traffic", () => {
+  check([
+    [`a, b ${UNHEALTHY} @1, c ${UNHEALTHY} @1`, "a"],
+    [`a, b failed ${UNHEALTHY} @1, c failed ${UNHEALTHY} @1`, "a"],
+    [`a backup=yes, b ${UNHEALTHY} @1, c ${UNHEALTHY} @1`, "a"],
   ]);
 });
 
@@ -155,24 +164,24 @@ Deno.test("the traffic policy neither overrules an operator nor adds unknown ser
 
 Deno.test("the result says of each member why it is listed, or why not", () => {
   const reasons = (text: string) =>
-    trafficOf(membersOf(text)).map(({ state, obstacle, tier, need }) =>
-      [state, obstacle, tier, need].filter(Boolean).join(" ")
+    trafficOf(membersOf(text)).map(({ state, obstacle, need }) =>
+      [state, obstacle, need].filter(Boolean).join(" ")
     );
   assert.deepEqual(
     reasons(
       `a, b failed @1, c failed @1, d ${UNHEALTHY} @1, e failed @1 silent, f backup=yes`,
     ),
     [
-      "active A",
-      "active gone B tooFewHealthy",
-      "active gone B tooFewHealthy",
-      "out check C",
+      "active",
+      "active gone tooFewHealthy",
+      "active gone tooFewHealthy",
+      "out check",
       "out gone",
-      "standby A",
+      "standby",
     ],
   );
   assert.deepEqual(reasons(`a ${UNHEALTHY} @1`), [
-    "active check C noneHealthy",
+    "active check noneHealthy",
   ]);
   assert.deepEqual(reasons("a failed @1 silent"), ["active gone lastServer"]);
 });

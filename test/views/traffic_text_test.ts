@@ -74,10 +74,6 @@ Deno.test("serf why says whether a member whose check fails gets traffic", () =>
     `checkFails: x gets no traffic: ${failed}; it ${FLAPPING}`,
   );
   assert.equal(
-    verdictOf({ ...check, isUnseen: true }, WEB),
-    `maybe checkFails: x gets no traffic: ${failed}; agents that have seen it healthy may still retain it in their server lists`,
-  );
-  assert.equal(
     verdictOf({ ...check, getsTraffic: true, retained: KEPT }, WEB),
     `held: x still gets traffic, although ${failed}. The server lists retain it ${KEPT}`,
   );

@@ -515,7 +515,9 @@ function trafficHypothesis(cause: WorkCause): Hypothesis {
     holds(e) {
       const usual = e.answers ? explainTraffic(e, e.isUnconfirmed) : undefined;
       const verdict = isInPool(e.balancers) ? verdictInPool(usual, e) : usual;
-      return verdict?.cause === cause ? verdict : undefined;
+      return verdict?.cause === cause
+        ? { ...verdict, isCertain: true }
+        : undefined;
     },
   };
 }

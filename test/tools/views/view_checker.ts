@@ -2,7 +2,7 @@
  * Checks what the readers of one view see, as `lib/views/stable_list.ts` promises it.
  *
  * 1. *shrink*: all but `viewShrinkPercent` of the members that are live, or were lost within
- *    `viewHoldMs`, get traffic. No port is probed here, so every port counts as answering.
+ *    `viewHoldMs`, get traffic, except as 8 says. No port is probed here, so all count as answering.
  * 2. *alone*: no failure is published that leaves the agent, of three members or more, alone.
  * 3. *released*: no loss is held back for longer than `viewHoldMs`, unless no member of the
  *    view works, or the agent has no other member.
@@ -12,6 +12,8 @@
  * 6. *index*: a list with another content has the next index.
  * 7. *flapping*: a member that was lost `viewFlapFailures` times within `viewFlapWindowMs` returns
  *    after it was well for `viewFlapWaitMinMs` to `viewFlapWaitMaxMs`, unless too few others are live.
+ * 8. *critical*: a member with a critical check gets no traffic, unless no member was live within
+ *    the last 30 s.
  *
  * A member is lost if it fails, or if a check of it becomes critical.
  *
@@ -69,6 +71,8 @@ export class ViewChecker {
   #wasLastResort = false;
   /** The last time at which the end of a hold would have left nothing, ms. */
   #lastResortMs = -Infinity;
+  /** Until when no selected member was live, ms; `Infinity` while that is so. */
+  #noneLiveMs = Infinity;
 
   constructor(options: ViewCheckerOptions) {
     this.#options = options;
@@ -81,6 +85,7 @@ export class ViewChecker {
    * anything about them has changed
    */
   see(members: readonly Member[], published: Published, nowMs: number): void {
+    this.#checkCritical(members, published, nowMs);
     const hasChanged = members !== this.#members ||
       published !== this.#published;
     const isDue = this.#staleMs.size > 0 || published.held?.by === "cold";
@@ -105,6 +110,21 @@ export class ViewChecker {
       this.#checkList(members, published, nowMs);
     }
     this.#checkStaleness(members, published, nowMs);
+  }
+
+  #checkCritical(
+    members: readonly Member[],
+    published: Published,
+    nowMs: number,
+  ): void {
+    const { selects, report } = this.#options;
+    const hasLive = members.some((each) => isLive(each) && selects(each));
+    this.#noneLiveMs = hasLive ? Math.min(this.#noneLiveMs, nowMs) : Infinity;
+    if (nowMs <= this.#noneLiveMs + 30_000) return;
+    for (const member of published.current) {
+      if (!isCritical(member) || !member.getsTraffic) continue;
+      report("critical", `${member.name} gets traffic`);
+    }
   }
 
   #notePasts(members: readonly Member[], nowMs: number): void {
@@ -217,13 +237,17 @@ export class ViewChecker {
       const lostMs = wellMs === Infinity ? lossesMs.at(-1) : undefined;
       return isLive(member) ||
         isLost(member) && nowMs < (lostMs ?? -Infinity) + viewHoldMs;
-    }).length;
+    });
+    const usable = tiered.filter((each) =>
+      !isCritical(each) || !tiered.some(isLive)
+    );
     const listed =
       published.members.filter((each) =>
         each.getsTraffic ?? acceptsTraffic(each)
       ).length;
-    if (100 * listed >= (100 - viewShrinkPercent) * tiered) return;
-    report("shrink", `${listed} of ${tiered} members get traffic`);
+    if (listed >= usable.length) return;
+    if (100 * listed >= (100 - viewShrinkPercent) * tiered.length) return;
+    report("shrink", `${listed} of ${tiered.length} members get traffic`);
   }
 
   #checkAlone(

@@ -54,7 +54,7 @@ const WORDS = {
     label: "Undo drain",
     question: "Undo the drain of",
     effect:
-      "Load balancers and DNS send it traffic again if it is healthy, or if too few other servers are.",
+      "Load balancers and DNS send it traffic again if it is healthy, or if no other server is.",
   },
   forget: {
     label: "Forget",

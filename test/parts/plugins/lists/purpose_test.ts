@@ -242,17 +242,21 @@ Deno.test("a list is held if it keeps servers only at its own port.NAME", () => 
       memory: { update: ({ members }) => members },
     }).held;
   const critical = { ...tags, "check.admin": "critical:http" };
-  cluster.set("alive", "a", critical);
+  cluster.set("alive", "a b", critical);
   assert.equal(heldAt("admin"), undefined);
-  cluster.set("alive", "b", critical);
+  cluster.set("alive", "c", critical);
   assert.equal(heldAt(""), undefined);
   assert.match(
     heldAt("admin")?.text ?? "",
-    /^retains "a", "b" because too few servers are healthy/,
+    /^retains "a", "b", "c" because no server is healthy/,
   );
   // The main service of other members is held meanwhile.
-  cluster.set("alive", "a", { ...critical, check: "critical:web" });
-  cluster.set("alive", "c", { ...tags, check: "critical:web" });
-  assert.match(heldAt("")?.text ?? "", /^retains "a", "c" because/);
-  assert.match(heldAt("admin")?.text ?? "", /"b"/);
+  cluster.set("alive", "x y");
+  cluster.set("alive", "a c", tags);
+  cluster.set("failed", "a c");
+  assert.match(heldAt("")?.text ?? "", /^retains "a", "c" because too few/);
+  assert.match(
+    heldAt("admin")?.text ?? "",
+    /^retains "a", "c" because no server/,
+  );
 });
