@@ -19,6 +19,8 @@ export const GRACE_MS = {
   detection: 20_000,
   /** That a service works again. A check takes 11 s, and longer if it failed before. */
   recovery: 35_000,
+  /** After a time without a healthy server, the others keep their traffic for this long. */
+  firstRecovery: 30_000,
   /** That a cut has healed. Agents try failed members and their seeds every 30 s. */
   reunion: 35_000,
   /** That an agent has started and joined. */

@@ -142,11 +142,17 @@ Deno.test("the grace after a recovery ends", () => {
   assertBreaks({ troubles, lists });
 });
 
+const THREE_SICK: readonly Rule[] = OTHERS.map(() => "sick server listed");
+
 Deno.test("sick servers are no substitute for a healthy one", () => {
-  assertBreaks({
-    troubles: [trouble("sick", OTHERS, 10, 100)],
-    lists: haproxy({ 50: OTHERS, 60: SERVERS }),
-  }, "no healthy server");
+  assertBreaks(
+    {
+      troubles: [trouble("sick", OTHERS, 10, 100)],
+      lists: haproxy({ 50: OTHERS, 60: SERVERS }),
+    },
+    ...THREE_SICK,
+    "no healthy server",
+  );
 });
 
 Deno.test("a rollout must know of old losses, but not of new ones", () => {
@@ -155,7 +161,11 @@ Deno.test("a rollout must know of old losses, but not of new ones", () => {
     lists: haproxy({ 50: ["w2"], 52: ["w1"] }),
   };
   const sickFrom = (atS: number) => [trouble("sick", OTHERS, atS, 100)];
-  assertBreaks({ ...parts, troubles: sickFrom(10) }, "no healthy server");
+  assertBreaks(
+    { ...parts, troubles: sickFrom(10) },
+    ...THREE_SICK,
+    "no healthy server",
+  );
   assertBreaks({ ...parts, troubles: sickFrom(45) });
   const lists = haproxy({ 50: [], 52: ["w1"] });
   assertBreaks({ ...parts, lists, troubles: sickFrom(45) }, "empty list");
@@ -445,17 +455,22 @@ Deno.test("a server that is gone must leave a list that has something better", (
   });
 });
 
-Deno.test("a sick server must leave a list, unless the sick ones are more than half", () => {
+Deno.test("a sick server must leave a list, unless the first server has just recovered", () => {
   const lists = haproxy({ 15: ["w1", "w2"] });
   const gone = trouble("gone", ["w3", "w4"], 10, 200);
   assertBreaks(
     { troubles: [gone, trouble("sick", ["w1"], 50, 100)], lists },
     "sick server listed",
   );
-  assertBreaks({
-    troubles: [trouble("sick", ["w1", "w2", "w3"], 50, 100)],
-    lists: haproxy({}),
-  });
+  const most = trouble("sick", ["w1", "w2", "w3"], 50, 200);
+  assertBreaks({ troubles: [most], lists: haproxy({}) }, ...THREE_SICK);
+  // w4 must be known to be healthy at 95 s.
+  const troubles = [most, trouble("sick", ["w4"], 50, 60)];
+  assertBreaks({ troubles, lists: haproxy({ 124: ["w4"] }) });
+  assertBreaks(
+    { troubles, lists: haproxy({ 124: ["w1", "w4"], 127: ["w4"] }) },
+    "sick server listed",
+  );
 });
 
 Deno.test("a drain ends with the name of its member", () => {

@@ -155,7 +155,7 @@ function checkDrains(history: History, list: List, findings: Findings): void {
 
 /**
  * A server that is gone leaves a list that has something better. So does a sick
- * server, unless the sick and doubtful servers outnumber the healthy ones.
+ * server, unless no server was healthy a short time ago, and fewer than half are now.
  */
 function checkStale(history: History, list: List, findings: Findings): void {
   const servers = SERVERS.map((name) => ({
@@ -171,18 +171,21 @@ function checkStale(history: History, list: List, findings: Findings): void {
   }));
   /** The result for each rule and server. */
   const found = new Map<string, Parameters<Findings["test"]>>();
+  let noneHealthyMs = 0;
   for (const atMs of ticksOf({ fromMs: 0, untilMs: history.endMs })) {
     const better = servers.filter(({ excused }) => !isWithin(atMs, excused));
-    if (better.length === 0) continue;
     const healthy = better.filter(({ doubtful }) => !isWithin(atMs, doubtful));
+    if (healthy.length === 0) noneHealthyMs = atMs;
+    if (better.length === 0) continue;
     const running = servers.filter(({ gone }) => !isWithin(atMs, gone));
-    const hasEnough = 2 * healthy.length >= running.length;
+    const needsNoSick = 2 * healthy.length >= running.length ||
+      atMs > noneHealthyMs + GRACE_MS.firstRecovery;
     for (const { name, gone, sick } of servers) {
       const rule = isWithin(atMs, gone)
         ? isWithin(atMs, troublesOf(history, name, ["reused"]))
           ? "wrong service listed"
           : "gone server listed"
-        : hasEnough && isWithin(atMs, sick) && "sick server listed";
+        : needsNoSick && isWithin(atMs, sick) && "sick server listed";
       if (!rule || found.get(rule + name)?.[2]) continue;
       const text = serversAt(list, atMs)?.includes(name) === true &&
         `${listName(list)} had ${name} while ${
