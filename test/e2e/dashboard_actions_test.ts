@@ -69,7 +69,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
   let web = await cluster.start({
     ...options,
     name: WEB,
-    tags: { role: "web" },
+    tags: { role: "web", port: "8080" },
     extraArgs: [configFlag("web.json", { allow_drain: true })],
     join,
   });
