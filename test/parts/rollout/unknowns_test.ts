@@ -44,6 +44,16 @@ for (const signal of ["SIGKILL", "SIGINT"] as const) {
   );
 }
 
+testVirtual(
+  "a nightly check that has not reported since the boot stops no deploy",
+  async (cluster) => {
+    const checks = [{ name: "backup", ttl: "25h" }];
+    const fleet = await Fleet.start(cluster, { n0: { checks }, n1: CHECKED });
+    const { code, stdout } = await fleet.rollout("n0", "deploy", "v2");
+    assert.equal(code, 0, stdout);
+  },
+);
+
 for (
   const [dead, runs] of [["n0", [1, 1, 0, 0]], ["n1", [1, 1, 1, 1]]] as const
 ) {
