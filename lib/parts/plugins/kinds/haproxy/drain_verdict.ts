@@ -56,7 +56,7 @@ interface Route {
 }
 
 export async function judgeDrain(
-  { nodes, owners, closes, pluginBlocks }: Drain,
+  { nodes, owners, closes, hasLag, pluginBlocks }: Drain,
   backend: DrainedBackend,
 ): Promise<DrainJudgement> {
   const { name, port, isSticky, hasCookies, persists } = backend;
@@ -92,6 +92,9 @@ export async function judgeDrain(
   if (first === undefined) {
     const others = elsewhere.filter(({ accepts }) => accepts === "all")
       .flatMap(routeOf);
+    if (others.length > 0 && hasLag()) {
+      for (const node of nodes) backend.watches.delete(node);
+    }
     return await judgeOtherBackends(others, backend) ?? {
       unmanaged: others.map(({ server }) => `backend ${server.backend}`),
       open: await countConnections(routes, backend.socket, closes),

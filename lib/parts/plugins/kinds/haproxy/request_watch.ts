@@ -2,8 +2,9 @@
  * Finds out whether a server of another backend still sends requests to a drained member. The
  * configuration cannot tell: many such lines exist only for health checks, or as backups.
  *
- *     first question ──▶ unknown ──2 s──▶ idle
- *                           └───────────────┴──the counter rises──▶ busy
+ *     first question ──▶ unknown ──2 s──▶ idle ──the counter has risen since the start──▶ busy
+ *
+ * There is no result within the 2 s, because a reload that removes the line may be in progress.
  *
  * Commands do not say who they are, so they share a measurement. It ends with the drain, soon after
  * it has found requests, or when the questions stop. The next question starts another one.
@@ -33,9 +34,8 @@ export function watchAfter(
     return { is: "unknown", total, sinceMs: nowMs, expiresMs };
   }
   if (last.is === "busy") return last;
-  if (total > last.total) {
-    return { ...last, is: "busy", expiresMs: nowMs + WATCH_MS };
-  }
-  const is = nowMs - last.sinceMs < WATCH_MS ? "unknown" : "idle";
-  return { ...last, is, expiresMs };
+  if (nowMs - last.sinceMs < WATCH_MS) return { ...last, expiresMs };
+  return total > last.total
+    ? { ...last, is: "busy", expiresMs: nowMs + WATCH_MS }
+    : { ...last, is: "idle", expiresMs };
 }
