@@ -225,11 +225,15 @@ export class Balancers {
     return undefined;
   }
 
-  /** Selects the members to which nothing sends requests: they have no port, and are in no list. */
+  /**
+   * Selects the members to which nothing sends requests: they have no port, and are in no list. It
+   * selects none while a member that may have lists is absent or silent.
+   */
   async unused(members: readonly ViewMember[]): Promise<string[]> {
     const portless = members.filter((each) => !hasPort(each))
       .map(({ name }) => name);
-    const targets = portless.length > 0 ? await this.#live("hasLists") : [];
+    if (portless.length === 0 || await this.#hasUnknownLists()) return [];
+    const targets = await this.#live("hasLists");
     if (targets.length === 0) return portless;
     const unused: string[] = [];
     for (const nodes of groupsOf(portless, NAMES_BYTES)) {
@@ -352,6 +356,20 @@ export class Balancers {
   /** The absent agents for which a drain would fail now. */
   async absent(): Promise<readonly string[]> {
     return await this.#absent.names(await this.cluster.members());
+  }
+
+  async #hasUnknownLists(): Promise<boolean> {
+    const members = await this.cluster.members();
+    const unasked = this.#aliveIn(members).difference(this.#known);
+    const { silent } = await this.#poll(askProgress(), [...unasked]);
+    const named = (wanted: string) =>
+      members.filter(({ status }) => status === wanted).map(({ name }) => name);
+    const away = [
+      ...named("failed"),
+      ...await this.cluster.recentlyLeft(named("left")),
+    ];
+    const doubtful = [...await this.absent(), ...await this.unconfirmed(away)];
+    return silent.length + doubtful.length > 0;
   }
 
   /** Asks agents, and remembers their answers. `silent` are those whose answers may matter. */

@@ -68,6 +68,22 @@ for (const works of [true, false]) {
   );
 }
 
+for (const signal of ["SIGINT", "SIGKILL", "SIGSTOP"] as const) {
+  testVirtual(
+    `the last server without a port is spared after ${signal} for the agent that lists it`,
+    async (cluster) => {
+      const lb = { ...OPERATOR, ...BALANCER };
+      const fleet = await Fleet.start(cluster, { ...servers(2), lb });
+      await cluster.at("n1").serf("drain");
+      cluster.at("lb").agent.signal(signal);
+      await cluster.spread();
+      const { code, stdout } = await cluster.at("n0").serf(...DRAIN);
+      assert.deepEqual([code, await fleet.drainsAt("n0")], [1, ["n1"]]);
+      assert.match(stdout, /n0 is the last available server/);
+    },
+  );
+}
+
 for (const hasBalancer of [true, false]) {
   testVirtual(
     `a silent member fails a drain only if it may have a load balancer (${hasBalancer})`,
