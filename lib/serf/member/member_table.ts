@@ -493,6 +493,8 @@ export class MemberTable {
     if (entry !== undefined) {
       if (this.#goneMs(entry) !== undefined) this.leaveIntent(intent);
     } else if (this.#restored?.hasMissed(intent)) {
+      const known = this.#intents.get(intent.node);
+      if (known?.type === "join" && known.ltime > intent.ltime) return;
       this.#takeLeave(intent);
       this.#forcedOut.add(intent, this.#core.nowMs);
       this.#restored.remove(intent.node);

@@ -211,3 +211,24 @@ for (const prune of [false, true]) {
     assert.deepEqual(expectedAt(again), ["dead"], "after a restart");
   });
 }
+
+Deno.test("a restarted node that has heard of a member's return ignores its earlier prune", () => {
+  const [cluster, peer, us, dead, other] = startWith("us", "dead", "other");
+  leave(cluster, dead!);
+  cluster.crash(us!);
+  forceLeave(cluster, peer!, true);
+  cluster.run(MINUTE_MS);
+  peer!.partition = 1;
+  const returned = cluster.revive(dead!);
+  cluster.finish(returned, cluster.join(returned, other!));
+  cluster.run(MINUTE_MS);
+  cluster.crash(returned);
+  cluster.run(MINUTE_MS);
+  const again = cluster.revive(us!);
+  cluster.finish(again, cluster.join(again, other!));
+  cluster.run(10_000);
+  peer!.partition = 0;
+  cluster.finish(peer!, cluster.join(peer!, again));
+  cluster.run(10_000);
+  assert.deepEqual(expectedAt(again), ["dead"]);
+});
