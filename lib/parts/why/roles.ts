@@ -206,19 +206,6 @@ export function rolesCheck(
   absentBalancers: readonly string[],
 ): Check {
   const unhealthy = roles.filter(({ level }) => level !== "ok");
-  if (absentBalancers.length > 0) {
-    const { text, advice } = absenceWords(absentBalancers);
-    // It is unknown which servers get traffic.
-    const lines = unhealthy
-      .map((role) => roleText({ ...role, text: healthyText(role) }));
-    const level = unhealthy[0]?.level === "fail" ? "fail" : "warn";
-    return {
-      name: "roles",
-      level,
-      text: listed([text, ...lines], "\n"),
-      advice,
-    };
-  }
   const problem = (level: SummaryLevel, advice: string): DoctorProblem => [
     unhealthy[0]?.level === level,
     level === "note" ? "ok" : level,
@@ -233,10 +220,23 @@ export function rolesCheck(
   const wait =
     "Nothing to repair now. A check that keeps failing counts as failed until it has passed for a while, 5 min at most. ";
   const repair = "Repair the servers, or a dependency that they share. ";
+  const isFailing = unhealthy[0]?.level === "fail";
+  const failAdvice = (isOnlyDamped ? wait : repair) + why;
+  const absence = absenceWords(absentBalancers);
+  // It is then unknown which servers get traffic.
+  const lines = unhealthy.map((role) =>
+    roleText({ ...role, text: healthyText(role) })
+  );
   return check(
     "roles",
     listed(roles.map(roleText), "\n"),
-    problem("fail", (isOnlyDamped ? wait : repair) + why),
+    [
+      absentBalancers.length > 0,
+      isFailing ? "fail" : "warn",
+      listed([absence.text, ...lines], "\n"),
+      absence.advice + (isFailing ? ` ${failAdvice}` : ""),
+    ],
+    problem("fail", failAdvice),
     problem("warn", (isOnlyDamped ? wait : "") + why),
     problem(
       "note",
