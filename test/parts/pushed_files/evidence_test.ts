@@ -266,3 +266,19 @@ testVirtual(
     assert.equal(fleet.loads("a"), "one\n");
   },
 );
+
+testVirtual(
+  "members outside its waves may die during a staged push",
+  async (cluster) => {
+    const fleet = await startSite(cluster);
+    const others = await cluster.start(["x", "y"]);
+    const push = fleet.startPush("two\n", "-batch=1");
+    await cluster.until("the first wave", () => /Wave 1/.test(push.stdout));
+    for (const each of [...others, cluster.at("ci")]) {
+      await each.stop("SIGKILL");
+    }
+    const { code, stdout } = await outcomeOf(push);
+    assert.equal(code, 0, stdout);
+    await assertFiles(cluster, fleet, "two\n");
+  },
+);

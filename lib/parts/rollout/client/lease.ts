@@ -4,6 +4,7 @@ import { shortList } from "../../../kit/visible.ts";
 import { OperationError } from "../../../operations/error.ts";
 import { POLL_MS_MAX, pollUntilClear } from "../../../operations/polling.ts";
 import { newRunId } from "../../../system/entropy.ts";
+import { isLeaving } from "../../../views/member.ts";
 import { RENEW_LEASE } from "../messages.ts";
 import { LEASE_MS } from "../state_machine.ts";
 import type { RolloutCluster } from "./cluster.ts";
@@ -62,14 +63,17 @@ export function keepLease(
  * Confirms the lease just before the last step of a staged push. Members cannot refuse that step:
  * the file reaches them when a partition ends, even in the middle of a later rollout.
  *
- * @param targets the members that have granted the lease
+ * @param users the members that use the file. Those that have left do not count
  * @throws {OperationError} if one of them refuses, or at most half of them answer
  */
 export async function requireLease(
   cluster: RolloutCluster,
   sender: Sender,
-  targets: readonly string[],
+  users: ReadonlyMap<string, unknown>,
 ): Promise<void> {
+  const targets = (await cluster.members())
+    .filter((each) => users.has(each.name) && !isLeaving(each))
+    .map(({ name }) => name);
   const silent = new Set(targets);
   const isCutOff = await pollUntilClear(LEASE_MS, async () => {
     const { answers } = await cluster.ask(
@@ -81,11 +85,12 @@ export async function requireLease(
         throw refusalError(node, answer);
       }
     }
-    return 2 * silent.size >= targets.length || undefined;
+    return silent.size > 0 && 2 * silent.size >= targets.length || undefined;
   }, cluster);
   if (!isCutOff) return;
   const names = shortList([...silent].sort());
   throw new OperationError(
     `Stopped, because this agent has lost contact with ${names}`,
+    "Repeat the push when they are back, or after 'serf force-leave' for those that will not return",
   );
 }
