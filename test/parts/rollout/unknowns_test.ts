@@ -90,7 +90,7 @@ testVirtual(
       ) ?? assert.fail(stdout);
     await fleet.rollout("n1", "deploy", "second");
     fleet.broken.clear();
-    for (const payload of [[], ["hunter2"]]) {
+    for (const payload of [[], ["PAYLOAD"], ["hunter2"]]) {
       const { code } = await fleet.rollout("n0", ...advice, ...payload);
       assert.deepEqual([code, fleet.runs], [1, [2, 0]]);
     }
