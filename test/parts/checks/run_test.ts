@@ -188,6 +188,11 @@ Deno.test({
     assert.equal((await run({ exec: list })).output, "a b|$HOME|'|");
     const long = await run({ exec: "printf 'ab%08190dc' 0" });
     assert.match(long.output, /^b0[^c]{4094}$/);
+    // With many mounts, check_disk prints more than is shown, and its verdict first.
+    for (const word of ["DISK WARNING", "\\033[33mWARNING"]) {
+      const exec = `printf '${word} %020000d' 0; exit 1`;
+      assert.equal((await run({ exec })).level, "warning");
+    }
     const none = await run({ exec: ["/none/program"] });
     assert.equal(none.level, "critical");
     assert.match(none.output, /\/none\/program: no such file or directory$/);
