@@ -16,8 +16,9 @@
  * 1. A server list contains the best non-empty tier. While it contains fewer than half of all
  *    servers that have a tier, the next tier is added. Backups serve only if a backup is in a
  *    better tier than every regular server.
- * 2. While a server is healthy, tier C only counts, and gets no traffic. After a time without a
- *    healthy server, this point waits for `GRACE_MS`, so that the first to recover is not overrun.
+ * 2. While a server is healthy, a server whose check has failed only counts, and gets no traffic.
+ *    After a time without a healthy server, this point waits for `GRACE_MS`, so that the first to
+ *    recover is not overrun. It does not apply to a check that awaits its first result.
  * 3. A server stays in tier B or C for `views.hold`. While no server is healthy, that timer is
  *    paused at the moment when the last server became unhealthy.
  * 4. If no server has a tier, traffic goes to the live servers whose ports respond, even if they
@@ -33,6 +34,7 @@
 
 import {
   acceptsTraffic,
+  awaitsFirstResults,
   GRACE_MS,
   isAgentDown,
   isLeaving,
@@ -99,6 +101,8 @@ interface Candidate {
   readonly isAllowed: boolean;
   readonly isBackup: boolean;
   readonly isCritical: boolean;
+  /** Whether it is critical only because its checks have no results yet. */
+  readonly isPending: boolean;
   readonly isAgentDown: boolean;
   readonly hasLeft: boolean;
   /** Absent unless it was seen healthy before the outage. */
@@ -134,7 +138,10 @@ export function trafficOf(
   const lastMs = allowed.some(isHealthy)
     ? undefined
     : Math.max(...all.map(outageStartMs));
-  const gap = lastMs === undefined ? recentGapOf(all) : undefined;
+  // A backup stands by again as soon as one regular server has recovered.
+  const gap = lastMs === undefined
+    ? recentGapOf(regularFirst(all)) ?? recentGapOf(all)
+    : undefined;
   const graceOf = (each: Candidate) =>
     gap && !each.isAgentDown && isDownSince(each, gap.endMs) ? gap : undefined;
   for (const each of allowed) {
@@ -142,7 +149,7 @@ export function trafficOf(
   }
   const { chosen, need } = choose(allowed, lastMs);
   const mayServe = (each: Candidate) =>
-    !each.isCritical || lastMs !== undefined || graceOf(each);
+    !each.isCritical || each.isPending || lastMs !== undefined || graceOf(each);
   const active = new Set(chosen.filter(mayServe));
   return all.map((each): TrafficDecision => {
     const { member, obstacle, port, outage, isAgentDown, hasLeft } = each;
@@ -151,7 +158,7 @@ export function trafficOf(
     const decision = { member, state, obstacle, port } as const;
     if (state !== "active" || obstacle === undefined) return decision;
     const isTimed = need === "tooFewHealthy"
-      ? isAgentDown
+      ? isAgentDown || each.isPending
       : need === "lastServer" && hasLeft;
     const untilMs = isTimed
       ? outage && outage.atMs + outage.rules.viewHoldMs
@@ -263,6 +270,7 @@ function candidateOf(
     isAllowed: !isDraining && !lacksPort && weight > 0,
     isBackup,
     isCritical,
+    isPending: awaitsFirstResults(actualState),
     isAgentDown: isAgentDown(actualState),
     hasLeft: isLeaving(actualState),
     // A member without a port was never a server of this list.

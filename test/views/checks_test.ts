@@ -240,3 +240,26 @@ Deno.test("a part of a role has its own 30 s, and its hold says when they end", 
     'retains "b", "c" because too few servers are healthy (check critical), until 00:02:35 UTC at the latest',
   );
 });
+
+Deno.test("a backup that has served meanwhile does not leave the first server alone", () => {
+  const cluster = webServers();
+  cluster.set("alive", "f", { ...WEB, backup: "yes" });
+  const list = cluster.open({ name: "[a-f]" });
+  cluster.set("alive", "a b c d e", CRITICAL);
+  cluster.advance(60_000);
+  assert.equal(shown(list), "a! b! c! d! e! f");
+  cluster.set("alive", "a", WEB);
+  cluster.advance(1_000);
+  assert.match(shown(list), /^a b\* c\* d\* e\* /);
+  cluster.advance(30_000);
+  assert.match(shown(list), /^a b! c! d! e! /);
+});
+
+Deno.test("checks without a result, as after restarts of most agents, do not overload the rest", () => {
+  const cluster = webServers();
+  const list = cluster.open({ name: "[a-f]" });
+  cluster.set("alive", "a", CRITICAL);
+  cluster.set("alive", "b c d e", { ...WEB, check: "critical:jobs+no-result" });
+  cluster.advance(1_000);
+  assert.equal(shown(list), "a! b* c* d* e* f | shrink");
+});
