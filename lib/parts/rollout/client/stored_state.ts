@@ -230,37 +230,38 @@ export function notedReport(
  * Ends the rollouts with a name on all members, whichever command runs them.
  *
  * @returns the states of the members that took part.
- * @throws {OperationError} if a live member that may take part does not answer
+ * @throws {OperationError} if a live member cannot be reached
  */
 export async function abortRollouts(
   cluster: RolloutCluster,
   name: string,
 ): Promise<ReadonlyMap<string, MemberReport>> {
+  const alive = [...await cluster.alive()].sort();
   const request = { do: "abort", by: newRunId(), name } as const;
-  const answers = new Map(await queryAllMembers(cluster, request, []));
-  const { answers: latest } = await cluster.ask(
-    { do: "look", name },
-    { targets: [...answers.keys()], broadcast: "always" },
+  // Tags do not tell who runs a handler, because the handler may have changed them.
+  const answers = await queryAllMembers(cluster, request, alive).catch(
+    (error) => {
+      if (!(error instanceof OperationError)) throw error;
+      throw new OperationError(
+        error.message,
+        "The other members have aborted it. Repeat the command if a handler may run there",
+      );
+    },
   );
-  // All members remember a rollout, but only those that its tags select must stop.
-  const aborted = new Set(answers.values().map(({ id }) => id));
-  const plans = new Map(latest.values().map(({ id, plan }) => [id, plan]));
-  const wheres = [...plans].filter(([id]) => id !== "" && aborted.has(id))
-    .map(([, plan]) => plan?.where);
-  const selected = new Set(
-    (await Promise.all(wheres.map((where) => cluster.alive(where)))).flat(),
-  );
-  // If no answer names a rollout, any silent member may run one.
-  const needed = wheres.length > 0 ? selected : new Set(await cluster.alive());
-  const missing = [...needed.difference(answers)];
-  if (missing.length > 0) {
-    for (const entry of await queryAllMembers(cluster, request, missing)) {
-      answers.getOrInsert(...entry);
-    }
+  const latest = await queryAllMembers(cluster, { do: "look", name }, []);
+  const reports = new Map<string, MemberReport>();
+  for (const node of alive) {
+    const answer = answers.get(node);
+    if (answer?.id) reports.set(node, answer);
   }
-  return new Map(
-    [...answers].sort(([a], [b]) => a < b ? -1 : 1).filter((
-      [node, { id, state }],
-    ) => id !== "" && (state !== "waiting" || needed.has(node))),
+  // All members remember a rollout, so drop the members that its tags do not select.
+  const waiting = [...answers.values()].find(({ id, state }) =>
+    id !== "" && state === "waiting"
   );
+  const plan = [...latest.values()].find(({ id }) => id === waiting?.id)?.plan;
+  const selected = await cluster.alive(plan?.where);
+  for (const [node, { state }] of reports) {
+    if (state === "waiting" && !selected.includes(node)) reports.delete(node);
+  }
+  return reports;
 }

@@ -500,11 +500,10 @@ Deno.test("an abort reports the selected members, and fails for one that only ac
     statesOf(cluster, abortRollouts(cluster.connect(), "deploy"));
   cluster.set("n0", { says: () => ({ state: "running" }) });
   cluster.set("n1", { says: () => ({ state: "failed" }) });
-  // It is not selected.
-  cluster.set("n3", { says: () => null });
   assert.equal(await abort(), "n0 running,n1 failed,n2 waiting");
-  cluster.set("n3", { says: () => false });
   assert.equal(await abort(), "");
   cluster.set("n0", { says: () => null });
-  await assert.rejects(abort(), { message: "n0 does not answer" });
+  await assert.rejects(abort(), {
+    message: /^n0 does not answer\nThe other members have aborted/,
+  });
 });
