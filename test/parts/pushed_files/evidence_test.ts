@@ -282,3 +282,16 @@ testVirtual(
     await assertFiles(cluster, fleet, "two\n");
   },
 );
+
+testVirtual(
+  "so may one of its two servers, after its own wave",
+  async (cluster) => {
+    const fleet = await startSite(cluster);
+    const push = fleet.startPushAt(cluster.at("ci"), "two\n", "-batch=1");
+    await cluster.until("the second wave", () => /Wave 2: b/.test(push.stdout));
+    await cluster.at("a").stop("SIGKILL");
+    const { stdout } = await outcomeOf(push);
+    await cluster.pause(120_000);
+    assert.equal(fleet.fileOf("b"), "two\n", stdout);
+  },
+);

@@ -63,18 +63,22 @@ export function keepLease(
  * Confirms the lease just before the last step of a staged push. Members cannot refuse that step:
  * the file reaches them when a partition ends, even in the middle of a later rollout.
  *
- * @param users the members that use the file. Those that have left do not count
- * @throws {OperationError} if one of them refuses, or at most half of them answer
+ * @param groups the members that use the file, and all that have granted the lease. Those that have
+ *   left do not count
+ * @throws {OperationError} if one of them refuses, or if at most half of each group answer
  */
 export async function requireLease(
   cluster: RolloutCluster,
   sender: Sender,
-  users: ReadonlyMap<string, unknown>,
+  groups: readonly (readonly string[])[],
 ): Promise<void> {
-  const targets = (await cluster.members())
-    .filter((each) => users.has(each.name) && !isLeaving(each))
-    .map(({ name }) => name);
-  const silent = new Set(targets);
+  const present = new Set(
+    (await cluster.members()).filter((each) => !isLeaving(each)).map((
+      { name },
+    ) => name),
+  );
+  const sets = groups.map((names) => present.intersection(new Set(names)));
+  const silent = new Set(sets.flatMap((names) => [...names]));
   const isCutOff = await pollUntilClear(LEASE_MS, async () => {
     const { answers } = await cluster.ask(
       { do: "note", ...sender, notes: {} },
@@ -85,12 +89,13 @@ export async function requireLease(
         throw refusalError(node, answer);
       }
     }
-    return silent.size > 0 && 2 * silent.size >= targets.length || undefined;
+    return sets.every((names) =>
+      2 * names.intersection(silent).size >= names.size
+    ) || undefined;
   }, cluster);
   if (!isCutOff) return;
   const names = shortList([...silent].sort());
   throw new OperationError(
     `Stopped, because this agent has lost contact with ${names}`,
-    "Repeat the push when they are back, or after 'serf force-leave' for those that will not return",
   );
 }
