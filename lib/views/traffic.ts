@@ -138,12 +138,17 @@ export function trafficOf(
   const lastMs = allowed.some(isHealthy)
     ? undefined
     : Math.max(...all.map(outageStartMs));
-  // A backup stands by again as soon as one regular server has recovered.
-  const gap = lastMs === undefined
-    ? recentGapOf(regularFirst(all)) ?? recentGapOf(all)
-    : undefined;
-  const graceOf = (each: Candidate) =>
-    gap && !each.isAgentDown && isDownSince(each, gap.endMs) ? gap : undefined;
+  // A backup stands by again as soon as one regular server has recovered. While it has served, the
+  // time limit of the others has run on.
+  const [regularGap, wholeGap] = lastMs === undefined
+    ? [recentGapOf(regularFirst(all)), recentGapOf(all)]
+    : [];
+  const graceOf = (each: Candidate) => {
+    const gap = !each.outage?.isExpired && regularGap || wholeGap;
+    return gap && !each.isAgentDown && isDownSince(each, gap.endMs)
+      ? gap
+      : undefined;
+  };
   for (const each of allowed) {
     each.tier = tierOf(each, graceOf(each)?.startMs ?? lastMs);
   }

@@ -255,6 +255,17 @@ Deno.test("a backup that has served meanwhile does not leave the first server al
   assert.match(shown(list), /^a b! c! d! e! /);
 });
 
+Deno.test("servers that were broken for long take no traffic from a backup's successor", () => {
+  const cluster = webServers();
+  cluster.set("alive", "f", { ...WEB, backup: "yes" });
+  const list = cluster.open({ name: "[a-f]" });
+  cluster.set("alive", "a b c d e", CRITICAL);
+  cluster.advance(660_000);
+  cluster.set("alive", "a", WEB);
+  cluster.advance(1_000);
+  assert.match(shown(list), /^a b! c! d! e! /);
+});
+
 Deno.test("checks without a result, as after restarts of most agents, do not overload the rest", () => {
   const cluster = webServers();
   const list = cluster.open({ name: "[a-f]" });
