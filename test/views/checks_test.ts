@@ -263,7 +263,9 @@ Deno.test("servers that were broken for long take no traffic from a backup's suc
   cluster.advance(660_000);
   cluster.set("alive", "a", WEB);
   cluster.advance(1_000);
-  assert.match(shown(list), /^a b! c! d! e! /);
+  const active = trafficOf(list.published.members)
+    .filter(({ state }) => state === "active");
+  assert.deepEqual(active.map(({ member }) => member.name), ["a"]);
 });
 
 Deno.test("checks without a result, as after restarts of most agents, do not overload the rest", () => {
