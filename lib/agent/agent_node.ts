@@ -76,6 +76,7 @@ export function startNode(
       metrics,
       config: engineConfig(settings, files),
       ...(saveKeyring && { saveKeyring }),
+      beforeSavingKeys: () => exchange?.pushedFiles.keyMarkSaved,
       onTimer: (lateMs, nowMs) => runtime.timerFired(lateMs, nowMs),
       onLog: (level, text) => log.log(level, text),
       ...listeners,

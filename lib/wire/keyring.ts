@@ -18,6 +18,12 @@ import { checkKeySize } from "./seal_size.ts";
 
 /** The keys of a node: one encrypts, all of them decrypt. */
 export class Keyring {
+  /**
+   * Called after `use` has changed the primary key.
+   *
+   * @internal
+   */
+  onNewPrimary: (() => void) | undefined;
   #keys: Uint8Array[] = [];
   #lastOpened: Uint8Array | undefined;
   readonly #noteOpened = (key: Uint8Array) => {
@@ -106,6 +112,7 @@ export class Keyring {
       throw new RangeError("requested key is not in the keyring");
     }
     this.#keys = [found, ...this.#keys.toSpliced(index, 1)];
+    if (index > 0) this.onNewPrimary?.();
   }
 
   /**

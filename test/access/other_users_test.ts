@@ -33,7 +33,8 @@ const KEPT =
   force-leave-all`.split(/\s+/);
 const LOST =
   `leave list-keys install-key use-key remove-key key-rings key-habits monitor
-  release-plugin reload reload-report retry-plugins keep-config config-content`
+  release-plugin reload reload-report retry-plugins keep-config config-content
+  release-configs`
     .split(/\s+/);
 /** They are lost only if they concern a pushed file or the key. */
 const KEPT_IN_PART = "event event-part query query-results query-file"

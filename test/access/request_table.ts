@@ -108,6 +108,7 @@ RPC    event-part                        | {"Name": "deploy", "Displace": ["db"]
 RPC    keep-config                       | {"Name": "app", "Displace": ["db"]} | event:*
 RPC    config-versions                   | {"Name": "app"}                 | read
 RPC    config-content                    | {"Name": "app"}                 | event:config:app event:*
+RPC    release-configs                   | {"Names": ["app"]}              |
 RPC    query                             | {"Name": "load"}                | query:load query:*
 RPC    query                             | {"Name": "serf-rollout"}        | rollout
 RPC    query                             | {"Name": "serf-rollout", "Payload": "{\\"do\\": \\"run\\", \\"name\\": \\"config:app\\"}"} |

@@ -272,9 +272,8 @@ class Folder implements AsyncDisposable {
       store,
       random: new Random(1),
       fetch: ({ sha256 }) => Promise.resolve({ isStored: store.has(sha256) }),
-      fetchPeerTables: () => [],
-      keyMarks: () => [""],
-      hasMetNobody: () => false,
+      fetchPeerTables: () => Promise.resolve([]),
+      keys: () => [],
       log: () => {},
     });
     await keeper.load((text) => this.said.push(text));

@@ -8,6 +8,7 @@ import {
   configVersions,
   eventPart,
   keepConfig,
+  releaseConfigs,
 } from "../../rpc/requests.ts";
 import type { Part } from "../part.ts";
 import { SETTINGS } from "./settings.ts";
@@ -19,7 +20,13 @@ export const pushedFiles = {
   mainSetting: "bodiesDir",
   settings: SETTINGS,
   queries: ["serf-config"],
-  requests: { eventPart, keepConfig, configVersions, configContent },
+  requests: {
+    eventPart,
+    keepConfig,
+    configVersions,
+    configContent,
+    releaseConfigs,
+  },
   refusal: (request: string): string =>
     request === "eventPart"
       ? `${NO_FILES}, because it lacks the setting bodies_dir`

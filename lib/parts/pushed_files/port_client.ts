@@ -15,8 +15,11 @@ import { INVITED_MS_MAX } from "./spread.ts";
 import type { HostPort } from "../../kit/address.ts";
 import { connectTcp } from "../../net/connect.ts";
 import { FrameConn } from "./frame_conn.ts";
-import { lineageIn, type PeerTable } from "./brought_files.ts";
-import { decodePushedTable, lastEntryIn } from "./pushed_table.ts";
+import {
+  decodePushedTable,
+  lastEntryIn,
+  type PeerTable,
+} from "./pushed_table.ts";
 import type { PartialFile } from "./store.ts";
 
 /** Timeout for connecting to another member, ms. */
@@ -105,11 +108,10 @@ export async function fetchPushedTable(
     signal,
   );
   conn?.close();
-  if (answer?.kind === "brought") return { versions: [], isUndecided: true };
   if (answer?.kind !== "configs") return undefined;
   return {
     versions: decodePushedTable(answer.text),
-    ...lineageIn(lastEntryIn(answer.text)),
+    used: Object(lastEntryIn(answer.text).used),
   };
 }
 

@@ -56,6 +56,8 @@ export interface PushedStatus {
   readonly hasPlugin?: boolean;
   /** Whether the member has a plug-in for the config. */
   readonly isWanted?: boolean;
+  /** In the `none` state, when the version was pushed that the member holds back (`held_files.ts`). */
+  readonly heldMs?: number;
 }
 
 /** Encodes a status as JSON. It shortens `problem` until the answer fits. */
@@ -93,6 +95,7 @@ export function decodePushedStatus(
     state,
     ...(isSha256(sha256) && { sha256 }),
     ...(isPushTime(at) && { pushedMs: at }),
+    ...(isPushTime(fields.heldMs) && { heldMs: fields.heldMs }),
     ...(typeof problem === "string" && { problem }),
     ...(typeof next === "string" && { next }),
     ...(fields.lacksAccess === true && { lacksAccess: true }),

@@ -38,6 +38,14 @@ export interface PushedVersion extends Push {
   readonly more?: Readonly<Record<string, unknown>>;
 }
 
+/** What another member says about its configs. */
+export interface PeerTable {
+  readonly from: string;
+  readonly versions: readonly PushedVersion[];
+  /** See `used_versions.ts`. */
+  readonly used: Readonly<Record<string, unknown>>;
+}
+
 /**
  * Whether `a` replaces `b`, or is evicted after it. Digests and names break a tie between equal
  * times, so that all members decide alike.
@@ -123,10 +131,6 @@ export class PushedTable {
     const known = this.#versions.get(name);
     const isThere = known?.sha256 === sha256 && known.pushedMs === pushedMs;
     if (isThere) this.#versions.delete(name);
-  }
-
-  clear(): void {
-    this.#versions.clear();
   }
 
   /** Returns the time for a new push: `nowMs`, or just after the known version if that is later. */
@@ -232,9 +236,8 @@ export function lastEntryIn(text: string): Readonly<Record<string, unknown>> {
 
 /** Reads the table of another member. Invalid entries and unknown fields are dropped. */
 export function decodePushedTable(text: string): PushedVersion[] {
-  return (decodeStoredTable(text) ?? []).map(({ more: _, ...version }) =>
-    version
-  );
+  return (decodeStoredTable(text) ?? []).slice(0, PUSHED_FILES_MAX)
+    .map(({ more: _, ...version }) => version);
 }
 
 /**
@@ -250,7 +253,7 @@ export function decodeStoredTable(text: string): PushedVersion[] | undefined {
     return undefined;
   }
   if (!Array.isArray(entries)) return undefined;
-  return entries.slice(0, PUSHED_FILES_MAX).flatMap((entry) => {
+  return entries.flatMap((entry) => {
     const { name, sha256, size, at, private: isPrivate, before, ...more } =
       Object(entry);
     if (!isPushedName(name)) return [];

@@ -30,6 +30,9 @@ interface Subscriber {
 export class Subscribers {
   readonly #all = new Set<Subscriber>();
 
+  /** @param onReport is called after each report about a config */
+  constructor(private readonly onReport: (name: string) => void) {}
+
   add(
     name: string,
     listener: () => void,
@@ -38,8 +41,9 @@ export class Subscribers {
     const subscriber: Subscriber = { name, listener, isActive };
     this.#all.add(subscriber);
     return {
-      report(sha256, problem, hasGoodFile = false) {
+      report: (sha256, problem, hasGoodFile = false) => {
         subscriber.outcome = { sha256, problem, hasGoodFile };
+        this.onReport(name);
       },
       close: () => void this.#all.delete(subscriber),
     };

@@ -1,0 +1,88 @@
+/** A member that refuses its first version takes the newest that another member uses. */
+
+import assert from "node:assert/strict";
+import { testVirtual } from "../../tools/virtual/cluster.ts";
+import { FILE, Fleet, syncWith, USER } from "./fleet.ts";
+
+const VALIDATING = syncWith({
+  check: ["validate", "{file}"],
+  reload: ["reload"],
+});
+
+testVirtual(
+  "a new server takes the version in use, also after the others have restarted",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a");
+    for (const text of ["old\n", "good\n", "a new\n", "new a\n"]) {
+      await fleet.push(text);
+    }
+    await fleet.first.restart();
+    await cluster.start(["new"], USER);
+    await cluster.pause(10_000);
+    assert.equal(fleet.fileOf("new"), "good\n");
+    assert.doesNotMatch(fleet.loads("new"), /old|a new/);
+
+    // The refusal is still reported, and the service is then left alone.
+    await cluster.pause(120_000);
+    const loads = fleet.loads("new");
+    await cluster.pause(600_000);
+    assert.equal(fleet.loads("new"), loads);
+    assert.match((await fleet.config("status")).stdout, /new +refused it/);
+    assert.equal((await fleet.push("fixed\n")).code, 0);
+    assert.equal(fleet.fileOf("new"), "fixed\n");
+  },
+);
+
+testVirtual(
+  "a server that was new during a refused push takes the version in use when a user returns",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster);
+    let isValid = true;
+    cluster.install("validate", () => isValid ? 0 : 1);
+    const [a] = await cluster.start(["a"], VALIDATING);
+    await cluster.start(["carrier"], { ...USER, plugins: [] });
+    await fleet.push("good\n");
+    isValid = false;
+    await fleet.push("typo\n");
+    await a.stop("SIGINT");
+    const [fresh] = await cluster.start(["new"], VALIDATING);
+    await cluster.pause(120_000);
+    assert.equal(fleet.fileOf("new"), undefined);
+
+    await fresh.restart();
+    fresh.install(
+      "validate",
+      ({ args }) => fresh.disk.readText(args.at(-1) ?? "") === "good\n" ? 0 : 1,
+    );
+    await a.restart();
+    await cluster.pause(120_000);
+    assert.equal(fleet.fileOf("new"), "good\n");
+  },
+);
+
+testVirtual(
+  "a new server takes no earlier version while another member uses the current one",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a", "straggler");
+    await fleet.push("revoked\n");
+    await fleet.push("straggler new\n");
+    await cluster.start(["new"], USER);
+    await cluster.pause(120_000);
+    assert.equal(fleet.fileOf("straggler"), "revoked\n");
+    assert.equal(fleet.fileOf("new"), undefined);
+  },
+);
+
+testVirtual(
+  "a member that has installed a version keeps its repair by hand, also after a restart",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a", "b");
+    await fleet.push("revoked\n");
+    await fleet.push("a b\n");
+    await cluster.pause(120_000);
+    fleet.first.disk.writeText(FILE, "repaired\n");
+    await fleet.first.restart();
+    await cluster.pause(120_000);
+    assert.equal(fleet.fileOf("a"), "repaired\n");
+  },
+);
