@@ -193,7 +193,7 @@ Deno.test("when all agents restart within 8 s, no host goes down and no server i
   }
 });
 
-Deno.test("restored members cause no events", async () => {
+Deno.test("only a restored member that went away meanwhile causes an event, once", async () => {
   await using site = await RestartSite.formed();
   await site.crash("w1", "w2");
   await site.run(20_000);
@@ -210,7 +210,7 @@ Deno.test("restored members cause no events", async () => {
   site.forceLeave("w1");
   await site.run(DAY_MS + MINUTE_MS);
   assert.ok(named.includes("c1"));
-  assert.deepEqual(named.filter((name) => WEB.includes(name)), []);
+  assert.deepEqual(named.filter((name) => WEB.includes(name)), ["w3"]);
 });
 
 for (const snapshots of ["cleared", "none"] as const) {

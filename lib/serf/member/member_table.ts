@@ -215,7 +215,9 @@ export class MemberTable {
     const ltimes = new Map<string, bigint>();
     for (const [name, { status, statusLTime }] of this.#entries) {
       const isTooLate = status === "leaving" && statusLTime > 0n;
-      ltimes.set(name, isTooLate ? statusLTime - 1n : statusLTime);
+      // The first member of a cluster has the time 0, with which it would pass for a restored one.
+      const ltime = status === "failed" ? statusLTime || 1n : statusLTime;
+      ltimes.set(name, isTooLate ? ltime - 1n : ltime);
     }
     // If a peer pruned a restored member while we were down, time 0 makes it repeat the prune
     // intent.
@@ -473,7 +475,7 @@ export class MemberTable {
       // The intent of a member that we do not list may be its own.
       const isForced = this.member(intent.node) === undefined ||
         this.#forcedOut.handleIntent(intent, this.#core.nowMs);
-      if (isForced) this.#restored?.remove(intent.node);
+      if (isForced) this.#restored?.forceOut(intent.node);
     }
     return decision;
   }
@@ -497,7 +499,7 @@ export class MemberTable {
       if (known?.type === "join" && known.ltime > intent.ltime) return;
       this.#takeLeave(intent);
       this.#forcedOut.add(intent, this.#core.nowMs);
-      this.#restored.remove(intent.node);
+      this.#restored.forceOut(intent.node);
     }
   }
 

@@ -4,8 +4,8 @@
  * A state exchange brings only live members, so a restarted node would forget the members that are
  * down. Once it has tried to rejoin, the member table therefore lists the rest of its snapshot as
  * failed or left. They can be selected, forced to leave and reaped like other members. But the
- * snapshot may be old, so they are never gossiped as left, cause no events, and do not count as
- * contact with the cluster.
+ * snapshot may be old, so they are never gossiped as left, and do not count as contact with the
+ * cluster. A member that was alive causes one event, once another member confirms that it is gone.
  *
  * A node that is alone cannot tell who is down, and its clock may be wrong. So the first peer's
  * state decides what is stored or removed:
@@ -21,6 +21,7 @@
  */
 
 import { formatIp, parseIp, splitHostPort } from "../../kit/address.ts";
+import type { NodeState } from "../../wire/messages.ts";
 import type { LeaveIntent } from "../../wire/serf_messages.ts";
 import type { SerfBase } from "../base.ts";
 import type { RecentIntents } from "./intent.ts";
@@ -138,6 +139,24 @@ export class RestoredMembers {
   }
 
   /**
+   * Reports the members that we last saw alive, and that a peer has seen fail. Call this after the
+   * peer's left members are merged. The time 0 marks its own restored members, which prove nothing.
+   */
+  confirmFailures(
+    statusLTimes: ReadonlyMap<string, bigint>,
+    states: readonly NodeState[],
+  ): void {
+    for (const name of this.#listed.keys()) {
+      const member = statusLTimes.get(name) && this.#lastSeenAlive(name);
+      if (!member) continue;
+      const { state } = states.find(({ node }) => node.name === name) ?? {};
+      if (state === "alive" || state === "suspect") continue;
+      // The snapshot records the event, so that it is not repeated.
+      this.#core.deliver({ type: "member-failed", members: [member] });
+    }
+  }
+
+  /**
    * Whether the cluster has forgotten a member while we were down. Other stored files have members
    * too, so it need not be in the snapshot.
    */
@@ -174,6 +193,7 @@ export class RestoredMembers {
 
   /** Notes that a peer lists a member as left. */
   leftElsewhere(name: string): void {
+    this.#reportLeave(name);
     this.#snapshot.leftElsewhere(name);
     if (this.#listed.get(name)?.member.status !== "failed") return;
     const stored = this.#snapshot.member(name);
@@ -184,6 +204,12 @@ export class RestoredMembers {
   /** Notes that a member was not forced to leave after all, so it is expected back. */
   recordLeft(member: Member): void {
     this.#snapshot.recordLeft(member);
+  }
+
+  /** Removes a member that was forced to leave. */
+  forceOut(name: string): void {
+    this.#reportLeave(name);
+    this.remove(name);
   }
 
   remove(name: string): void {
@@ -197,6 +223,22 @@ export class RestoredMembers {
       if (this.#isExpired(restored)) this.remove(name);
     }
     if (this.#phase === "rejoined") this.#snapshot.recordRunning();
+  }
+
+  /** A member that is alive by the snapshot. After our own leave, the snapshot no longer changes. */
+  #lastSeenAlive(name: string): Member | undefined {
+    if (this.#core.state !== "alive" || this.#table.has(name)) return undefined;
+    const stored = this.#snapshot.member(name);
+    return stored?.wasAlive ? stored.member : undefined;
+  }
+
+  /** Bypasses the snapshot, because the caller records whether the member is expected back. */
+  #reportLeave(name: string): void {
+    const member = this.#lastSeenAlive(name);
+    if (member === undefined) return;
+    const { events, nowMs } = this.#core;
+    const members = [{ ...member, status: "left" } as const];
+    events.deliver({ type: "member-leave", members }, nowMs);
   }
 
   /** The members of the snapshot that this process has not met. */

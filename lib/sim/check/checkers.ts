@@ -9,7 +9,7 @@
  * 3. A serving node never lists itself as dead.
  * 4. A live, reachable node is not listed as dead for longer than `repairMs`.
  * 5. Member events are in a possible order: no member joins twice, or fails
- *    before it joined.
+ *    before it joined. The join may be in the snapshot.
  * 6. A user event is delivered at most once per process of a node, and also across restarts
  *    that keep the snapshot.
  * 7. Lamport clocks never decrease.
@@ -154,6 +154,7 @@ export class Checkers implements ClusterObserver {
     // Events in the snapshot are not delivered again, unless a leave emptied it.
     const remembers = node.disk !== "" && !node.hasLeft;
     this.#events.forget(node.index, remembers);
+    this.#events.restore(node);
     this.#order.forget(node.index);
     this.#oldEvents.starts(node, this.#cluster.nowMs);
     this.#calledDead.forget(node);

@@ -232,3 +232,70 @@ Deno.test("a restarted node that has heard of a member's return ignores its earl
   cluster.run(10_000);
   assert.deepEqual(expectedAt(again), ["dead"]);
 });
+
+/** The events about members that have gone. */
+function departuresAt({ events }: Node): string[] {
+  return events.flatMap((line) =>
+    /^member-(?:failed|leave): [^(]+/.exec(line) ?? []
+  );
+}
+
+const DEPARTURES = [
+  ["fails", "member-failed"],
+  ["leaves", "member-leave"],
+  ["is forced to leave", "member-leave"],
+  ["is pruned", "member-leave"],
+] as const;
+
+for (const [how, type] of DEPARTURES) {
+  Deno.test(`a member that ${how} while a node is down causes one ${type}`, () => {
+    const [cluster, peer, us, dead] = startWith("us", "dead", "other");
+    cluster.crash(us!);
+    if (how === "leaves") leave(cluster, dead!);
+    else cluster.crash(dead!);
+    cluster.run(10 * MINUTE_MS);
+    if (how.startsWith("is")) forceLeave(cluster, peer!, how === "is pruned");
+    const again = cluster.revive(us!);
+    cluster.run(2 * MINUTE_MS);
+    assert.deepEqual(departuresAt(again), [`${type}: dead`]);
+    cluster.crash(again);
+    const third = cluster.revive(again);
+    cluster.run(2 * MINUTE_MS);
+    assert.deepEqual(departuresAt(third), [], "after another restart");
+  });
+}
+
+Deno.test("so does the failure of the first member, which has never sent a join intent", () => {
+  const [cluster, first, us] = startWith("us", "other");
+  for (const node of [us!, first!]) cluster.crash(node);
+  cluster.run(10 * MINUTE_MS);
+  const again = cluster.revive(us!);
+  cluster.run(2 * MINUTE_MS);
+  assert.deepEqual(departuresAt(again), ["member-failed: peer"]);
+});
+
+Deno.test("members that return one by one after a power cut cause no departures", () => {
+  const [cluster, ...nodes] = startWith("a", "b", "c");
+  for (const node of nodes) cluster.crash(node);
+  const revived = nodes.map((node) => {
+    cluster.run(2 * MINUTE_MS);
+    return cluster.revive(node);
+  });
+  cluster.run(10 * MINUTE_MS);
+  assert.deepEqual(revived.flatMap(departuresAt), []);
+});
+
+Deno.test("a member that the peer only suspects causes an event once it has failed", () => {
+  const [cluster, peer, us, dead] = startWith("us", "dead");
+  cluster.crash(dead!);
+  const isSuspected = () => peer!.log.some((line) => /Suspect dead/.test(line));
+  cluster.runUntil(isSuspected, MINUTE_MS, "the suspicion");
+  cluster.crash(us!);
+  const again = cluster.revive(us!);
+  cluster.run(200);
+  assert.equal(peer!.engine.member("dead")?.status, "alive");
+  assert.equal(again.engine.member("dead")?.status, "failed");
+  assert.deepEqual(departuresAt(again), []);
+  cluster.run(2 * MINUTE_MS);
+  assert.deepEqual(departuresAt(again), ["member-failed: dead"]);
+});
