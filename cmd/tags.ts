@@ -12,13 +12,13 @@ import { ownMember } from "./cli/progress.ts";
 const CHANGE_MS_MAX = 5_000;
 
 const LOST_AT_RESTART =
-  'this change is lost when the agent restarts. Make the same change in "tags" of its settings';
+  'this change is lost when the agent stops, as at a reboot. Make the same change in "tags" of its settings';
 
 export const command: Command = agentCommand({
   help: `tags [options] ...
     Changes the tags of a running agent and tells the cluster. At least one
     tag to set or to delete must be given. Without a tags file, the change
-    lasts until the agent restarts.
+    lasts until the agent stops. A planned restart keeps it.
     $ serf tags -set role=web -set port=8080
     $ serf tags -delete drain`,
   waitsForStart: true,
@@ -90,7 +90,7 @@ export const command: Command = agentCommand({
 });
 
 /**
- * Whether the agent reports that a restart would undo a change to these tags. HashiCorp's
+ * Whether the agent reports that a stop would undo a change to these tags. HashiCorp's
  * agent does not report this.
  */
 async function areLostAtRestart(

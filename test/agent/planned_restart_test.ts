@@ -279,3 +279,103 @@ testVirtual("a planned restart logs no warning", async (cluster) => {
   // Virtual machines have no C library.
   assert.deepEqual(warnings.filter((line) => !line.includes("SIGUSR1")), []);
 });
+
+/** What happens in the cluster while `b` is off. The seed `a` must not take `b` for a new member. */
+const ABSENCES: Record<string, (cluster: VirtualCluster) => unknown> = {
+  "has left": () => {},
+  "was forced to leave": (cluster) => cluster.at("a").serf("force-leave", "b"),
+  "was pruned": (cluster) => cluster.at("a").serf("force-leave", "-prune", "b"),
+  "is unknown to its seed": (cluster) => {
+    cluster.at("a").disk.writeText(SNAPSHOT.snapshot_path, "", 0o600);
+    return restart(cluster.at("a"), { start_join: ["10.0.0.3"] }, "SIGKILL");
+  },
+};
+
+for (const [title, happen] of Object.entries(ABSENCES)) {
+  testVirtual(`a member that ${title} runs missed events`, async (cluster) => {
+    const { members: [a, b, c], runsOf } = await startSite(cluster, SNAPSHOT);
+    // The join of the seed races with the rejoin from the snapshot.
+    const names = ["1", "2", "3", "4", "5", "6"];
+    for (const name of names) {
+      await b.stop("SIGINT");
+      await cluster.pause(40_000);
+      await happen(cluster);
+      await c.serf("event", "-coalesce=false", name);
+      await cluster.pause(20_000);
+      await b.restart({ start_join: [], retry_join: [a.machine.ip] });
+      await cluster.pause(60_000);
+    }
+    assert.deepEqual(runsOf(b), names);
+  });
+}
+
+testVirtual(
+  "another cluster's snapshot brings no old events",
+  async (cluster) => {
+    const { members: [a, b], runsOf } = await startSite(cluster, SNAPSHOT);
+    await b.stop("SIGINT");
+    await a.serf("force-leave", "-prune", "b");
+    await a.serf("event", "old");
+    await cluster.pause(40_000);
+    // That cluster has the same names, at other addresses.
+    const path = SNAPSHOT.snapshot_path;
+    const moved = b.disk.readText(path)!.replaceAll("10.0.0.", "10.0.9.");
+    b.disk.writeText(path, moved, 0o600);
+    await b.restart();
+    await a.serf("event", "new");
+    await cluster.pause(60_000);
+    assert.deepEqual(runsOf(b), ["new"]);
+  },
+);
+
+testVirtual("a planned restart keeps the changes of tags", async (cluster) => {
+  const tags = { role: "web", dc: "east", old: "1" };
+  const [a] = await cluster.start(["a"], { ...SNAPSHOT, tags });
+  await a.serf("tags", "-set=weight=0", "-set=dc=west", "-delete=old");
+  const changed = { role: "web", dc: "west", weight: "0" };
+  for (let i = 0; i < 2; i++) {
+    await restart(a);
+    assert.deepEqual(await a.tags(), changed);
+    await a.reload({});
+    assert.deepEqual(await a.tags(), changed);
+  }
+  for (const signal of ["SIGINT", "SIGKILL"] as const) {
+    await a.serf("tags", "-set=weight=0");
+    await restart(a, {}, signal);
+    assert.deepEqual(await a.tags(), tags);
+  }
+});
+
+for (const how of ["restart", "reload"]) {
+  testVirtual(`at a ${how}, an edited tag ends its change`, async (cluster) => {
+    const tags = { edited: "1", removed: "1", deleted: "1", same: "1" };
+    const [a] = await cluster.start(["a"], { ...SNAPSHOT, tags });
+    const sets = ["edited", "removed", "added", "same"];
+    await a.serf("tags", "-delete=deleted", ...sets.map((n) => `-set=${n}=2`));
+    const edited = { edited: "3", added: "3", deleted: "3", same: "1" };
+    for (const next of [edited, tags]) {
+      await (how === "reload"
+        ? a.reload({ tags: next })
+        : restart(a, { tags: next }));
+      assert.deepEqual(await a.tags(), { ...next, same: "2" });
+    }
+  });
+}
+
+testVirtual("a new tags file ends the changes of tags", async (cluster) => {
+  const [a] = await cluster.start(["a"], SNAPSHOT);
+  await a.serf("tags", "-set=weight=0");
+  a.disk.writeText("/tmp/tags", '{"role": "web"}');
+  await restart(a, { tags_file: "/tmp/tags" });
+  assert.deepEqual(await a.tags(), { role: "web" });
+});
+
+testVirtual("changes of tags without room stop no restart", async (cluster) => {
+  const [a] = await cluster.start(["a"], SNAPSHOT);
+  await a.serf("tags", `-set=one=${"x".repeat(300)}`);
+  assert.doesNotMatch(a.log, /no room/);
+  const tags = { two: "x".repeat(300) };
+  await restart(a, { tags });
+  assert.deepEqual(await a.tags(), tags);
+  assert.match(a.log, /\[WARN\] agent: .* no room .*: one\n/);
+});

@@ -48,7 +48,7 @@ Deno.test("serf tags warns at a terminal if a restart would undo the change", as
     terminal.isTerminal = true;
     return (await serf(["tags", flag], { agent, terminal })).stderr;
   };
-  const warning = /^Warning: this change is lost when the agent restarts/;
+  const warning = /^Warning: this change is lost when the agent stops/;
   await using plain = await TestAgent.start("a", {
     tags: new Map([["role", "cache"]]),
   });

@@ -9,6 +9,8 @@ import { lacksBootedMachine } from "../tools/debian_machine.ts";
 import { until } from "../tools/until.ts";
 
 const SETTINGS = { profile: "wan", retry_join: ["10.0.0.1"] };
+/** A drop-in that keeps the agent down after a boot, until the file `go` exists. */
+const HOLD = "/etc/systemd/system/serf.service.d/hold.conf";
 
 Deno.test(
   "under systemd, a restart or an upgrade is no leave, but a reboot is",
@@ -75,13 +77,58 @@ Deno.test(
       });
     }
 
-    await t.step("a reboot leaves, and forgets the result", async () => {
-      const { length } = await changes();
-      await web.run("systemctl reboot");
-      await shows(/alive.*no-result/);
-      assert.ok((await changes()).slice(length).includes("EventMemberLeave"));
-      assert.ok(!(await changes()).includes("EventMemberFailed"));
+    await t.step("an upgrade keeps a tag from a command", async () => {
+      await web.call("serf tags -set weight=0; dpkg -i /opt/next.deb");
+      assert.match(await web.call("serf members -name=web"), /weight=0/);
     });
+
+    await t.step(
+      "a reboot leaves, and forgets the result and the tag",
+      async () => {
+        const { length } = await changes();
+        await web.run("systemctl reboot");
+        await shows(/alive.*no-result/);
+        assert.ok((await changes()).slice(length).includes("EventMemberLeave"));
+        assert.ok(!(await changes()).includes("EventMemberFailed"));
+        assert.doesNotMatch(await lb.call("serf members -name=web"), /weight/);
+      },
+    );
+
+    await t.step(
+      "each event that is sent during a reboot runs once",
+      async () => {
+        await web.call(`
+      echo '{"event_handlers": ["user:job=cat >> /var/lib/serf/jobs"]}' > /etc/serf/jobs.json
+      touch /var/lib/serf/jobs; chown serf /var/lib/serf/jobs
+      systemctl restart serf
+      mkdir -p /etc/systemd/system/serf.service.d
+      printf '[Service]\\nExecStartPre=/bin/sh -c "until rm go; do sleep 0.1; done"\\n' > ${HOLD}`);
+        const sent: string[] = [];
+        const jobs = async () =>
+          (await web.run("cat /var/lib/serf/jobs")).stdout.match(/\d+/g) ?? [];
+        // The join of the seed races with the rejoin from the snapshot, so there are rounds.
+        for (let round = 0; round < 4; round++) {
+          const { pid } = web;
+          await web.run("systemctl reboot");
+          await shows(/left/);
+          for (let i = 0; i < 6; i++) {
+            await lb.call(`serf event -coalesce=false job ${sent.length}`);
+            sent.push(`${sent.length}`);
+          }
+          await until("the boot", () => ![0, pid].includes(web.pid));
+          await web.call("touch /var/lib/serf/go");
+          await until(
+            "the jobs",
+            async () => (await jobs()).length >= sent.length,
+          );
+          await shows(/alive/);
+        }
+        await web.call(
+          `rm ${HOLD}; systemctl daemon-reload; systemctl restart serf`,
+        );
+        assert.deepEqual(await jobs(), sent);
+      },
+    );
 
     await t.step(
       "with SIGINT, a bound agent leaves when its application restarts",
