@@ -3,6 +3,7 @@
  * cluster.
  */
 
+import type { PushTraits } from "../../lib/parts/pushed_files/file_reference.ts";
 import { FILE_BYTES_MAX } from "../../lib/parts/pushed_files/limits.ts";
 import type { AgentCall } from "./command.ts";
 import type { Wait } from "./progress.ts";
@@ -36,12 +37,16 @@ export async function readPayloadFile(
   }
 }
 
-/** Whether some users cannot read what `readPayloadFile` reads. Files on Windows have no such mode. */
-export async function isPrivateSource(path: string): Promise<boolean> {
-  if (isStandardInput(path)) return true;
-  if (Deno.build.os === "windows") return false;
-  const { mode } = await Deno.stat(path).catch(() => ({ mode: 0 }));
-  return ((mode ?? 0) & OTHERS_READ) === 0;
+/**
+ * Finds out whether some users cannot read what `readPayloadFile` reads. The mode of a pipe says
+ * nothing about its content, so only a file can be a secret. Files on Windows have no such mode.
+ */
+export async function privacyOf(path: string): Promise<PushTraits> {
+  if (isStandardInput(path)) return { isPrivate: true };
+  if (Deno.build.os === "windows") return {};
+  const info = await Deno.stat(path).catch(() => undefined);
+  if (((info?.mode ?? 0) & OTHERS_READ) !== 0) return {};
+  return { isPrivate: true, ...info?.isFile && { isSecret: true } };
 }
 
 /**

@@ -108,6 +108,8 @@ checkCalls(RpcClient, {
     options: is.maybe({
       displace: is.list(is.text),
       isPrivate: is.flag,
+      isSecret: is.flag,
+      batch: is.text,
       trustsClock: is.flag,
     }),
   },

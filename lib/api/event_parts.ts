@@ -10,10 +10,7 @@ const PART_BYTES = 524_288;
  * @param send sends one part; its result after the last one is returned
  */
 export async function sendInParts<Result>(
-  event: Pick<
-    RpcEventPart,
-    "name" | "isConfig" | "coalesce" | "displace" | "isPrivate" | "trustsClock"
-  >,
+  event: Omit<RpcEventPart, "sha256" | "size" | "offset" | "payload">,
   payload: Uint8Array,
   send: (part: RpcEventPart) => Promise<Result>,
 ): Promise<Result> {

@@ -8,18 +8,20 @@ import { until } from "../tools/until.ts";
 import { lacks } from "../tools/programs.ts";
 import { DebianMachine, lacksDebianMachine } from "../tools/debian_machine.ts";
 
+const KEY = new Uint8Array(16).toBase64();
+
 /** The agent of the package, and two members with tags. */
 const CLUSTER = `
 dpkg --purge serf
 echo '{ "node_name": "lb", "bind": "127.0.0.2", "profile": "local",
-  "retry_join": ["127.0.0.3"], "bodies_dir": "/var/lib/serf/bodies" }' > /opt/serf.json
+  "encrypt_key": "${KEY}", "retry_join": ["127.0.0.3"], "bodies_dir": "/var/lib/serf/bodies" }' > /opt/serf.json
 install -D -m 644 /opt/serf.json /etc/serf/serf.json
 dpkg --install /opt/serf.deb
 systemctl enable --now serf-root.socket
 for n in 3 4; do
   mkdir -p /opt/web$n
   setsid serf agent -node=web$n -bind=127.0.0.$n -rpc-addr=127.0.0.$n:7373 -profile=local \\
-    -retry-join=127.0.0.2 -bodies-dir=/opt/web$n -tag role=web -tag port=8080 \\
+    -encrypt=${KEY} -retry-join=127.0.0.2 -bodies-dir=/opt/web$n -tag role=web -tag port=8080 \\
     > /opt/log$n 2>&1 &
 done
 until serf members | grep -c 'web. .* alive' | grep -q 2; do sleep 0.1; done`;

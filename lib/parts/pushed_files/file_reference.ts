@@ -17,7 +17,17 @@ import { mayReferToFile } from "../../kit/file_payload.ts";
 import { parseJson } from "../../kit/schema.ts";
 import { FILE_BYTES_MAX } from "./limits.ts";
 
-export interface FileReference {
+/** How a config was pushed. Earlier releases drop the traits that they do not know. */
+export interface PushTraits {
+  /** Set if not all users could read its source, which may be a pipe. */
+  readonly isPrivate?: true;
+  /** Set if its source was a file with a private mode. It then goes only where it stays secret. */
+  readonly isSecret?: true;
+  /** The `-batch` of its push, which a rollback takes over. */
+  readonly batch?: string;
+}
+
+export interface FileReference extends PushTraits {
   /** The digest of the file: 64 hexadecimal digits in lower case, as `sha256sum` prints them. */
   readonly sha256: string;
   /** The size of the file in bytes, at most `FILE_BYTES_MAX`. */
@@ -26,8 +36,6 @@ export interface FileReference {
   readonly holders: readonly string[];
   /** When a config was pushed, ms since 1970; the latest push wins. Other files have no time. */
   readonly pushedMs?: number;
-  /** See `Push.isPrivate`. */
-  readonly isPrivate?: true;
 }
 
 /** The event that announces a push is named `config:NAME`. */
@@ -71,8 +79,30 @@ export function pushedNameOf(event: string): string | undefined {
   return event.startsWith(PUSH_PREFIX) && isPushedName(name) ? name : undefined;
 }
 
+/** Selects the traits that are set and valid. */
+export function traitsOf(
+  { isPrivate, isSecret, batch }: Partial<Record<keyof PushTraits, unknown>>,
+): PushTraits {
+  return {
+    ...isPrivate === true && { isPrivate },
+    ...isSecret === true && { isPrivate: true, isSecret },
+    ...typeof batch === "string" && /^[\d/]{1,19}$/.test(batch) && { batch },
+  };
+}
+
+export function encodeTraits(
+  { isPrivate, isSecret, batch }: PushTraits,
+): object {
+  return { private: isPrivate, secret: isSecret, batch };
+}
+
+export function decodeTraits(fields: Record<string, unknown>): PushTraits {
+  const { private: isPrivate, secret: isSecret, batch } = fields;
+  return traitsOf({ isPrivate, isSecret, batch });
+}
+
 export function encodeFileReference(
-  { sha256, size, holders, pushedMs, isPrivate }: FileReference,
+  { sha256, size, holders, pushedMs, ...traits }: FileReference,
 ): Uint8Array {
   return utf8Bytes(JSON.stringify({
     claim: 1,
@@ -80,7 +110,7 @@ export function encodeFileReference(
     size,
     from: holders,
     ...(pushedMs !== undefined && { at: pushedMs }),
-    private: isPrivate,
+    ...encodeTraits(traits),
   }));
 }
 
@@ -105,7 +135,7 @@ export function decodeFileReference(
     size,
     holders: from,
     ...(at !== undefined && { pushedMs: at }),
-    ...(fields.private === true && { isPrivate: true }),
+    ...decodeTraits(fields),
   };
 }
 

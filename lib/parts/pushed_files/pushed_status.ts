@@ -41,6 +41,8 @@ export interface PushedStatus {
    * `none` state, what went wrong when a staged version was reverted.
    */
   readonly problem?: string;
+  /** In the `used` state, says that all users can read a file that should be private. */
+  readonly warning?: string;
   /** What happens next after a refusal. */
   readonly next?: string;
   /** Set if the plug-in may not write its file. */
@@ -60,7 +62,7 @@ export interface PushedStatus {
   readonly heldMs?: number;
 }
 
-/** Encodes a status as JSON. It shortens `problem` until the answer fits. */
+/** Encodes a status as JSON. It shortens `problem` or `warning` until the answer fits. */
 export function encodePushedStatus(status: PushedStatus): Uint8Array {
   const { pushedMs, isTrial, hasPlugin, isWanted, isRestored, ...fields } =
     status;
@@ -73,9 +75,10 @@ export function encodePushedStatus(status: PushedStatus): Uint8Array {
     wanted: isWanted,
   }));
   if (bytes.length <= ANSWER_BYTES_MAX) return bytes;
-  const { problem = "" } = status;
-  const shorter = cutText(problem, Math.floor(problem.length * 0.8));
-  return encodePushedStatus({ ...status, problem: shorter });
+  const key = status.warning ? "warning" : "problem";
+  const text = status[key] ?? "";
+  const shorter = cutText(text, Math.floor(text.length * 0.8));
+  return encodePushedStatus({ ...status, [key]: shorter });
 }
 
 /** Returns `undefined` if the payload is not a status. */
@@ -97,6 +100,7 @@ export function decodePushedStatus(
     ...(isPushTime(at) && { pushedMs: at }),
     ...(isPushTime(fields.heldMs) && { heldMs: fields.heldMs }),
     ...(typeof problem === "string" && { problem }),
+    ...(typeof fields.warning === "string" && { warning: fields.warning }),
     ...(typeof next === "string" && { next }),
     ...(fields.lacksAccess === true && { lacksAccess: true }),
     ...(restored === true && { isRestored: true }),

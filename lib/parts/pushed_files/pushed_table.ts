@@ -9,10 +9,14 @@
  */
 
 import {
+  decodeTraits,
+  encodeTraits,
   isFileSize,
   isPushedName,
   isPushTime,
   isSha256,
+  type PushTraits,
+  traitsOf,
 } from "./file_reference.ts";
 import {
   PUSHED_BYTES_MAX,
@@ -21,13 +25,11 @@ import {
 } from "./limits.ts";
 
 /** One version of a config, without its name and history. */
-export interface Push {
+export interface Push extends PushTraits {
   readonly sha256: string;
   readonly size: number;
   /** When it was pushed, ms since 1970. */
   readonly pushedMs: number;
-  /** Set if not all users could read its source. */
-  readonly isPrivate?: true;
 }
 
 export interface PushedVersion extends Push {
@@ -109,8 +111,8 @@ export class PushedTable {
       ...(known === undefined ? [] : pushesOf(known)),
     ];
     this.#versions.set(name, {
-      ...withPrivacy(newest, all),
-      before: earlierThan(newest, all).map((push) => withPrivacy(push, all)),
+      ...withTraits(newest, all),
+      before: earlierThan(newest, all).map((push) => withTraits(push, all)),
     });
     if (!isNewest) return false;
     for (const gone of namesBeyondLimits(this.all())) {
@@ -152,18 +154,17 @@ function namesBeyondLimits(versions: readonly PushedVersion[]): string[] {
 
 /** Returns a version and its history as one list, the newest first. */
 export function pushesOf(
-  { sha256, size, pushedMs, isPrivate, before = [] }: PushedVersion,
+  { sha256, size, pushedMs, before = [], ...traits }: PushedVersion,
 ): readonly Push[] {
-  return [{ sha256, size, pushedMs, ...isPrivate && { isPrivate } }, ...before];
+  return [{ sha256, size, pushedMs, ...traitsOf(traits) }, ...before];
 }
 
-/** A push is private if any report of it says so, because files that 0.2.15 has stored lack that mark. */
-function withPrivacy<P extends Push>(push: P, reports: readonly Push[]): P {
-  const isPrivate = reports.some((each) =>
-    each.isPrivate && each.sha256 === push.sha256 &&
-    each.pushedMs === push.pushedMs
+/** A push has a trait if any report of it says so, because earlier releases drop some traits. */
+function withTraits<P extends Push>(push: P, reports: readonly Push[]): P {
+  const same = reports.filter((each) =>
+    each.sha256 === push.sha256 && each.pushedMs === push.pushedMs
   );
-  return isPrivate ? { ...push, isPrivate } : push;
+  return Object.assign({}, push, ...same.map(traitsOf));
 }
 
 /** Builds the history of a version. If the same content was pushed twice, the later push stays. */
@@ -212,15 +213,15 @@ function entryOf({ name, before = [], ...push }: PushedVersion) {
   };
 }
 
-function encodePush({ sha256, size, pushedMs, isPrivate }: Push) {
-  return { sha256, size, at: pushedMs, private: isPrivate };
+function encodePush({ sha256, size, pushedMs, ...traits }: Push) {
+  return { sha256, size, at: pushedMs, ...encodeTraits(traits) };
 }
 
 /** Returns a list with the push, or an empty list if the value is invalid. */
 function decodePush(value: unknown): Push[] {
-  const { sha256, size, at, private: isPrivate } = Object(value);
+  const { sha256, size, at, ...fields } = Object(value);
   return isSha256(sha256) && isFileSize(size) && isPushTime(at)
-    ? [{ sha256, size, pushedMs: at, ...isPrivate === true && { isPrivate } }]
+    ? [{ sha256, size, pushedMs: at, ...decodeTraits(fields) }]
     : [];
 }
 
@@ -254,17 +255,14 @@ export function decodeStoredTable(text: string): PushedVersion[] | undefined {
   }
   if (!Array.isArray(entries)) return undefined;
   return entries.flatMap((entry) => {
-    const { name, sha256, size, at, private: isPrivate, before, ...more } =
-      Object(entry);
+    const { name, before, ...more } = Object(entry);
     if (!isPushedName(name)) return [];
     const earlier = Array.isArray(before)
       ? before.slice(0, PUSHED_VERSIONS_MAX).flatMap(decodePush)
       : [];
-    return decodePush({ sha256, size, at, private: isPrivate }).map((push) => ({
-      name,
-      ...push,
-      before: earlier,
-      more,
-    }));
+    return decodePush(entry).map((push) => {
+      for (const key in encodePush(push)) delete more[key];
+      return { name, ...push, before: earlier, more };
+    });
   });
 }

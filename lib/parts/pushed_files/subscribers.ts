@@ -10,7 +10,8 @@ import type { PushedProblem, PushedSubscription } from "../plugins/plugin.ts";
 
 /** The combined outcome of a version. `unwanted` means that no plug-in uses the config. */
 export type ConfigUse =
-  | { readonly is: "unwanted" | "pending" | "used" }
+  | { readonly is: "unwanted" | "pending" }
+  | { readonly is: "used"; readonly notes?: { readonly warning: string } }
   | { readonly is: "refused"; readonly problem: PushedProblem };
 
 interface Subscriber {
@@ -23,6 +24,7 @@ interface Subscriber {
       readonly sha256: string | undefined;
       readonly problem: PushedProblem | undefined;
       readonly hasGoodFile: boolean;
+      readonly warning: string | undefined;
     }
     | undefined;
 }
@@ -41,8 +43,8 @@ export class Subscribers {
     const subscriber: Subscriber = { name, listener, isActive };
     this.#all.add(subscriber);
     return {
-      report: (sha256, problem, hasGoodFile = false) => {
-        subscriber.outcome = { sha256, problem, hasGoodFile };
+      report: (sha256, problem, hasGoodFile = false, warning) => {
+        subscriber.outcome = { sha256, problem, hasGoodFile, warning };
         this.onReport(name);
       },
       close: () => void this.#all.delete(subscriber),
@@ -80,7 +82,9 @@ export class Subscribers {
     for (const { problem } of outcomes.filter((each) => each !== undefined)) {
       if (problem !== undefined) return { is: "refused", problem };
     }
-    return { is: outcomes.includes(undefined) ? "pending" : "used" };
+    if (outcomes.includes(undefined)) return { is: "pending" };
+    const warning = outcomes.find((each) => each?.warning)?.warning;
+    return { is: "used", ...warning && { notes: { warning } } };
   }
 
   #of(name: string): Subscriber[] {

@@ -2,7 +2,8 @@
  * Decides who can read a new file that has the content of another: a pushed file, or a template.
  *
  * As with `cp`, a private source gives a private file. The option `mode` overrides that. An existing
- * file keeps its permissions, because the program that reads it may depend on them.
+ * file keeps its permissions, because the program that reads it may depend on them. So a secret must
+ * not go into a public file.
  */
 
 import {
@@ -18,6 +19,8 @@ import {
   PRIVATE_MODE,
   PUBLIC_MODE,
 } from "./file_access.ts";
+import { isSame } from "./file_writer.ts";
+import { readTargetBytes } from "./target_file.ts";
 
 export const MODE: OptionSpec<string | undefined> = omittable(
   textOption(
@@ -81,6 +84,25 @@ export class NewFileMode {
           `keeps its mode. If it has no secrets, set "mode": "0644". Otherwise let ${steps}`
         : `All users can read ${file}, because "mode" applies only to a new file. Let ${steps}`,
     ];
+  }
+
+  /**
+   * Call it after `follow`, with the content of a secret.
+   *
+   * @throws {PluginError} if all users could read the content, unless the file has it already
+   */
+  async refuseExposure(content: Uint8Array): Promise<void> {
+    if (this.warnings.length === 0) return;
+    if (isSame(content, await readTargetBytes(this.#file))) return;
+    this.warnings = [];
+    throw new PluginError(
+      `The pushed file is private, but all users can read ${this.#file}`,
+      {
+        step:
+          "Let only its program and the agent read it, with chown and chmod. " +
+          'If it has no secrets, set "mode": "0644"',
+      },
+    );
   }
 
   /**
