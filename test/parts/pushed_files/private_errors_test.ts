@@ -35,10 +35,12 @@ Deno.test("only those who may push a file see an error that may quote it", async
   Deno.chmodSync(file, 0o644);
   await using cluster = await BodiesCluster.start(["a"], () => ({
     tokensFile,
+    encryptKey: new Uint8Array(16).toBase64(),
   }));
   const agent = cluster.at(0);
   await syncConfig(agent, {
     file,
+    mode: "0644",
     check: ["sh", "-c", '! grep password "$0"', "{file}"],
   });
   await using port = await servePort(agent.agent);

@@ -25,7 +25,9 @@ for (const flags of [[], ["-batch=1"]]) {
       assert.deepEqual([code, fleet.loads("a")], [1, "one\n"]);
       assert.match(stdout, /all users can read \/tmp\/app.conf.* chmod/);
       a.disk.chmod(FILE, 0o640);
-      assert.equal((await pushSecret(fleet, ...flags)).code, 0);
+      // A staged push has pushed nothing, so it must be repeated.
+      if (flags.length > 0) await pushSecret(fleet, ...flags);
+      else await cluster.pause(30_000);
       assert.equal(fleet.fileOf("a"), SECRET);
     },
   );

@@ -99,6 +99,16 @@ export function stopReason(rollout: Rollout): string | undefined {
   return failed > maxFailed ? `${failed}` : undefined;
 }
 
+/**
+ * Whether a rollback is pushed to all members although a wave has failed, because stopping would
+ * bring the bad file back. Only a canary stops it: the operator has asked for that test.
+ */
+export function isRollbackPushed(rollout: Rollout): boolean {
+  const { members, plan: { canary, isRollback = false } } = rollout;
+  return isRollback && failedCount(rollout) > 0 &&
+    (canary === "" || members.get(canary)?.state === "ok");
+}
+
 /** The report of a member in `unverifiedMembers`. */
 export const UNVERIFIED: MemberReport = {
   state: "unknown",
