@@ -14,13 +14,6 @@
 import { createHash } from "node:crypto";
 import { PushedTable, type PushedVersion } from "./pushed_table.ts";
 
-/** The marks in the extra entry of the table on disk. A table of 0.3.0 has none. */
-export interface StoredMarks {
-  readonly key_mark?: unknown;
-  /** The marks of the held configs, by name. */
-  readonly held?: unknown;
-}
-
 export class HeldFiles {
   readonly table: PushedTable = new PushedTable();
   readonly #marks = new Map<string, unknown>();
@@ -33,14 +26,18 @@ export class HeldFiles {
     return keyMarkOf(this.keys()[0]);
   }
 
-  get marks(): StoredMarks {
+  /** The fields for the extra entry of the table on disk. A table of 0.3.0 has neither. */
+  get marks(): Record<"key_mark" | "held", unknown> {
     const held = this.table.all()
       .map(({ name }) => [name, this.#marks.get(name)]);
     return { key_mark: this.keyMark, held: Object.fromEntries(held) };
   }
 
   /** Holds a config from the disk back if the keyring lacks its key. Returns whether it does. */
-  holdIfForeign(version: PushedVersion, stored: StoredMarks): boolean {
+  holdIfForeign(
+    version: PushedVersion,
+    stored: Partial<HeldFiles["marks"]>,
+  ): boolean {
     const held = new Map(Object.entries(Object(stored.held)));
     const mark = held.get(version.name) ?? stored.key_mark ?? this.keyMark;
     const isOwn = mark === this.keyMark ||

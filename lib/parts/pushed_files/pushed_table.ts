@@ -134,11 +134,6 @@ export class PushedTable {
     const isThere = known?.sha256 === sha256 && known.pushedMs === pushedMs;
     if (isThere) this.#versions.delete(name);
   }
-
-  /** Returns the time for a new push: `nowMs`, or just after the known version if that is later. */
-  pushTime(name: string, nowMs: number): number {
-    return Math.max(nowMs, (this.#versions.get(name)?.pushedMs ?? 0) + 1);
-  }
 }
 
 /** Returns the names of the configs to evict. All releases must agree on this rule. */
