@@ -380,14 +380,12 @@ export const ACCEPTED_TEMPLATES: readonly TemplateInput[] = [
     text:
       '{% for s in servers %}{% if s.port != "80" %}{{ s.port }} {% endif %}{% endfor %}',
     gives: "8080 8080 ",
-    warns: /a number never equals the string "80"/,
   },
   {
     release: "0.1.2",
     text:
       '{% for s in servers %}{% if s.weight == "" %}1{% else %}{{ s.weight }}{% endif %} {% endfor %}',
     gives: "1 1 ",
-    warns: /a number never equals the string ""/,
   },
   {
     release: "0.1.1",

@@ -48,6 +48,49 @@ Deno.test("a template gets members, and the servers that get traffic", async () 
   assert.equal(await text(), "a 10.0.0.1:8080\na alive eu\nb failed \n");
 });
 
+Deno.test("a number equals its text wherever a template compares", async () => {
+  const each = (body: string) => `{% for s in servers %}${body}{% endfor %}`;
+  const where = (condition: string) =>
+    each(`{% if ${condition} %}{{ s.name }}{% endif %}`);
+  const filtered = (filter: string) =>
+    `{{ servers | ${filter} | map: "name" | join: "" }}`;
+  const cases = [
+    [where("s.tags.prio == 10"), "a"],
+    [where("10 != s.tags.prio"), "bc"],
+    [where('s.port == "8080"'), "abc"],
+    [where("s.tags.prio == nil"), "c"],
+    [where("s.tags.prio != blank"), "ab"],
+    [where("s.tags.prio > 9"), "a"],
+    [
+      '{% assign list = "9,11" | split: "," %}' + where("list contains 9"),
+      "abc",
+    ],
+    [
+      each(
+        "{% case s.tags.prio %}{% when 9, 8 %}x{% when nil %}y{% else %}z{% endcase %}",
+      ),
+      "zxy",
+    ],
+    [filtered('where: "tags.prio", 10'), "a"],
+    [filtered('where: "tags.prio"'), "ab"],
+    [filtered('where: "tags.prio", nil'), "c"],
+    [filtered('reject: "tags.prio", 10'), "bc"],
+    [filtered('find: "tags.prio", 9'), "b"],
+    [filtered('where_exp: "s", "s.tags.prio == 9"'), "b"],
+    ['{{ servers | has: "port", "8080" }}', "true"],
+  ] as const;
+  const { options, text } = await folderWith(
+    cases.map(([line]) => line).join("\n"),
+  );
+  await using plugin = await PluginBench.start(options, [
+    viewMember("a", { ...WEB, prio: "10" }),
+    viewMember("b", { ...WEB, prio: "9" }),
+    viewMember("c", WEB),
+  ]);
+  await plugin.inStep();
+  assert.deepEqual((await text()).split("\n"), cases.map(([, gives]) => gives));
+});
+
 Deno.test("no output of a template can leave its place", async () => {
   // All ways to print a value.
   const { options, text } = await folderWith(
@@ -283,7 +326,6 @@ Deno.test("words that have no effect are named, and the file is written", async 
       /"if s\.status == "alive"" has no effect after the list of a loop/,
     "{% for s in members | sort: 'name' %}{% endfor %}": /has no effect after/,
     "{% for s in members reverse %}{% endfor %}": /did you mean "reversed"\?/,
-    '{% if servers[0].port == "80" %}{% endif %}': /a number never equals the/,
   };
   for (const [template, reason] of Object.entries(invalidTemplates)) {
     const { options } = await folderWith(template);
