@@ -5,9 +5,11 @@
  * expression, or had a stray character, its member would be skipped with the exit code 0.
  */
 
+import { formatIp, parseIp } from "../../lib/kit/address.ts";
 import { decodeTextFile, TextSyntaxError } from "../../lib/kit/text_file.ts";
 import { quoteText } from "../../lib/kit/quote.ts";
 import { shortList } from "../../lib/kit/visible.ts";
+import type { RpcMember } from "../../lib/rpc/protocol.ts";
 import { literalExpression } from "../../lib/selection/expression.ts";
 import { namesIn } from "../../lib/selection/selection.ts";
 import { FlagError } from "./flags.ts";
@@ -111,16 +113,31 @@ export async function readNameLines(
 
 /**
  * Returns the names in the lines of `-nodes-from`. Spaces around a name, empty lines and comments
- * are dropped, unless the whole line is a member's name.
+ * are dropped, unless the whole line is a member's name. As in pssh's lists, a line that is no name
+ * may begin with `user@`, and may be a member's IP address.
  *
- * @throws {FlagError} if no name remains, because an empty list must not mean all members
+ * @throws {FlagError} if no name remains, because an empty list must not mean all members, or if
+ *   several members have a listed address
  */
 export function namesInLines(
   lines: readonly string[],
-  known: ReadonlySet<string>,
+  members: readonly Pick<RpcMember, "name" | "addr">[],
 ): string[] {
+  const known = new Set(members.map(({ name }) => name));
+  const byIp = Map.groupBy(members, ({ addr }) => formatIp(addr));
+  const nameOf = (text: string): string => {
+    const host = known.has(text) ? text : text.replace(/^[^@\s]+@/, "");
+    if (known.has(host)) return host;
+    const ip = parseIp(host);
+    const names = (ip && byIp.get(formatIp(ip)))?.map(({ name }) => name) ?? [];
+    if (names.length < 2) return names[0] ?? text;
+    throw new FlagError(
+      `Several members have the address ${host}: ${shortList(names)}`,
+      "Nothing was done. List the member by its name.",
+    );
+  };
   const names = lines.map((line) =>
-    known.has(line) ? line : line.replace(/(^|\s)#.*/s, "").trim()
+    known.has(line) ? line : nameOf(line.replace(/(^|\s)#.*/s, "").trim())
   ).filter((name) => name !== "");
   if (names.length > 0) return [...new Set(names)];
   throw new FlagError("-nodes-from lists no member", "Nothing was done.");

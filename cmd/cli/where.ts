@@ -23,8 +23,8 @@ export function whereFlag(): ReturnType<typeof pairFlag> {
 /** `name_lists.ts` reads the files. */
 export function nodesFromFlag(): ReturnType<typeof listFlag> {
   return listFlag(`nodes-from=FILE
-    Only the members that this file names, one on each line.
-    '-' is standard input.`);
+    Only the members in this file, one name or address on
+    each line. '-' is standard input.`);
 }
 
 /**

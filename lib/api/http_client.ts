@@ -313,9 +313,6 @@ function queryOf({ status, name, tags, where }: HttpMemberSelection): string {
   if (name !== undefined) query.set("name", name);
   for (const [tag, value] of textMap(tags)) query.set(`tag.${tag}`, value);
   for (const { key, isNegated, expression } of conditionsIn(where)) {
-    if (!isNegated && query.getAll(key).some((each) => each !== expression)) {
-      warnOnce(`HttpClient cannot apply two conditions on ${key}; merge them`);
-    }
     query.append(isNegated ? `${key}!` : key, expression);
   }
   return query.size === 0 ? "" : `?${query}`;

@@ -1,19 +1,16 @@
 /** The `where` option of the library, which selects members as `-where` does. */
 
 import {
+  checkConditions,
   checkResultFilters,
   explainEmptySelection,
   type ListMembers,
   resolveTargets,
   selectWhere,
 } from "../rpc/where.ts";
-import { conditionsFrom, conditionText } from "../selection/conditions.ts";
+import { conditionsFrom } from "../selection/conditions.ts";
 import type { QueryTargets } from "../selection/query_filters.ts";
-import {
-  type Condition,
-  type Selectable,
-  tagOf,
-} from "../selection/selection.ts";
+import type { Condition, Selectable } from "../selection/selection.ts";
 import { warnOnce } from "./misspelled_options.ts";
 import {
   type QueryOptions,
@@ -22,13 +19,8 @@ import {
   withFilters,
 } from "./requests.ts";
 
-/** @throws {RangeError} if the expression for the name or the status is empty */
 export function conditionsIn(where: TextMap | undefined): Condition[] {
-  const conditions = conditionsFrom(textMap(where));
-  const empty = conditions
-    .find(({ key, expression }) => expression === "" && !tagOf(key));
-  if (empty === undefined) return conditions;
-  throw new RangeError(`${conditionText(empty)} has no value`);
+  return conditionsFrom(textMap(where));
 }
 
 /** @param wantsResults whether an empty list of `nodes` means no members rather than all */
@@ -44,11 +36,13 @@ export function targetsIn(
 }
 
 /** Filters a member list by the `where` conditions. */
-export function membersWhere<T extends Selectable>(
+export async function membersWhere<T extends Selectable>(
   members: readonly T[],
   where: TextMap,
 ): Promise<T[]> {
-  return selectWhere(members, conditionsIn(where));
+  const conditions = conditionsIn(where);
+  await checkConditions(conditions, () => members);
+  return await selectWhere(members, conditions);
 }
 
 /** Converts `where` for a client, which lists the members only if the conditions need that. */

@@ -62,6 +62,21 @@ export async function selectWhere<T extends Selectable>(
 }
 
 /**
+ * Checks the conditions of a list for a program, which would not see a warning.
+ *
+ * @throws {SyntaxError} if an expression is malformed or too large
+ * @throws {RangeError} for an empty value, or a mistyped exclusion
+ */
+export async function checkConditions(
+  conditions: readonly Condition[],
+  members: () => readonly Selectable[],
+): Promise<void> {
+  validateConditions(conditions, await compilerFor(conditions));
+  if (!conditions.some(({ isNegated }) => isNegated)) return;
+  requireExclusions(conditions, await knownOf(members()));
+}
+
+/**
  * Validates a query's target selection, and converts it to query filters.
  *
  * @throws {SyntaxError} if an expression is malformed or too large
@@ -176,9 +191,9 @@ export async function explainEmptySelection(
 }
 
 /** Returns `undefined` if the client's token lacks the `read` scope. */
-export async function unlessRefused(
-  listMembers: ListMembers,
-): Promise<readonly Selectable[] | undefined> {
+export async function unlessRefused<T extends Selectable>(
+  listMembers: () => Promise<readonly T[]>,
+): Promise<readonly T[] | undefined> {
   try {
     return await listMembers();
   } catch (error) {

@@ -6,7 +6,8 @@
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { withExactNames } from "../../cmd/cli/name_lists.ts";
+import { namesInLines, withExactNames } from "../../cmd/cli/name_lists.ts";
+import { parseIp } from "../../lib/kit/address.ts";
 import { TestAgent } from "../agent/test_agent.ts";
 import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
@@ -28,6 +29,33 @@ Deno.test("withExactNames() leaves patterns and exclusions as they are", () => {
   ) assert.equal(withExactNames(text, known), text);
 });
 
+Deno.test("namesInLines() reads pssh's users and addresses, unless the line is a name", () => {
+  const members = Object.entries({
+    "web1": "10.0.0.1",
+    "ops@web1": "10.0.0.2",
+    "10.0.0.2": "10.0.0.3",
+    "web6": "fd00::6",
+    "old": "10.0.0.9",
+    "new": "10.0.0.9",
+  }).map(([name, ip]) => ({ name, addr: parseIp(ip) as Uint8Array }));
+  const expected = {
+    "admin@web1": "web1",
+    " admin@10.0.0.1 # first": "web1",
+    "ops@web1": "ops@web1",
+    "10.0.0.2": "10.0.0.2",
+    "root@FD00:0::6": "web6",
+    "root@10.0.0.77": "root@10.0.0.77",
+    "root@": "root@",
+  };
+  for (const [line, name] of Object.entries(expected)) {
+    assert.deepEqual(namesInLines([line], members), [name], line);
+  }
+  assert.throws(
+    () => namesInLines(["10.0.0.9"], members),
+    /address 10.0.0.9: old, new/,
+  );
+});
+
 Deno.test("a list of names selects its members, or runs nothing", async (t) => {
   await using ends = new AsyncDisposableStack();
   const folder = ends.use(tempFolder({ runs: "" }));
@@ -36,7 +64,8 @@ Deno.test("a list of names selects its members, or runs nothing", async (t) => {
   ];
   const agents: TestAgent[] = [];
   for (const name of NAMES) {
-    agents.push(ends.use(await TestAgent.start(name, { eventHandlers })));
+    const tags = new Map(name === "w-2" ? [["name", "w1"]] : []);
+    agents.push(ends.use(await TestAgent.start(name, { eventHandlers, tags })));
   }
   const [agent] = agents;
   assert.ok(agent);
@@ -68,6 +97,9 @@ Deno.test("a list of names selects its members, or runs nothing", async (t) => {
     await t.step(`${command[0]} runs on exactly the members`, async () => {
       const cases: readonly (readonly [string[], string[]])[] = [
         [["-where=name=x86+gpu|c++(old|w.2"], ["c++(old", "w.2", "x86+gpu"]],
+        [[file("admin@w1\n")], ["w1"]],
+        [["-where=name=w1"], ["w1"]],
+        [["-where=tag.name=w1"], ["w-2"]],
         [["-where=name=(w1|x86+gpu)"], ["w1", "x86+gpu"]],
         [["-where=name=z.*|x86+gpu|db.*"], ["x86+gpu", "zürich1"]],
         [["-where=name=w1|w9", "-where=name!=w9"], ["w1"]],

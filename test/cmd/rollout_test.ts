@@ -277,9 +277,14 @@ testVirtual(
     );
 
     await n1.serf("tags", "-set=status=canary");
-    const tagged = await fleet.rollout("n1", "deploy", "-where=status=canary");
+    const plain = await fleet.rollout("n1", "deploy", "-where=status=canary");
+    assert.match(plain.stdout, /There is no status 'canary'/);
+    const tagged = await fleet.rollout(
+      "n1",
+      "deploy",
+      "-where=tag.status=canary",
+    );
     assert.match(tagged.stdout, /\nWave 1: n1\n.*\n.*\nDone: 1 ok\n$/);
-    // Earlier releases had no `!=`, so it always means the status.
     const negated = await fleet.rollout("n1", "deploy", "-where=status!=alive");
     assert.match(negated.stdout, /^No live member matches\n/);
   },

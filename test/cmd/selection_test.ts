@@ -293,6 +293,9 @@ Deno.test("every entry point selects the same members", async (t) => {
       for (const door of [node, client, http]) {
         await assert.rejects(door.queryResults("job", { where }), message);
       }
+      assert.throws(() => node.members({ where }), message);
+      await assert.rejects(client.members({ where }), message);
+      await assert.rejects(http.members({ where }), message);
       assert.throws(() => node.query("job", { where }), message);
       await assert.rejects(client.query("job", { where }), message);
       const body = { name: "job", where };
@@ -370,25 +373,17 @@ Deno.test("every entry point selects the same members", async (t) => {
     assert.deepEqual((await fleet.http.members({ where })).members, []);
   });
 
-  await t.step(
-    "HttpClient warns of a condition that it must drop",
-    async () => {
-      const { error } = console;
-      const lines: string[] = [];
-      console.error = (line: string) => lines.push(line);
-      try {
-        await fleet.http.members({ tags: { dc: "eu" }, where: { dc: ".+" } });
-      } finally {
-        console.error = error;
-      }
-      assert.match(`${lines}`, /two conditions on tag\.dc/);
-    },
-  );
+  await t.step("a list applies each repeated condition", async () => {
+    const selection = { tags: { port: "81" }, where: { port: "80" } };
+    assert.deepEqual((await fleet.http.members(selection)).members, []);
+  });
 
-  await t.step("a list refuses a != that can exclude nobody", async () => {
+  await t.step("a URL refuses an empty or mistyped condition", async () => {
     const refused = [
       ["status!=faild", /no status 'faild'/],
       ["name!=", /name!= has no value/],
+      ["name=", /name= has no value/],
+      ["name!=web1,db1", /excludes no member/],
     ] as const;
     for (const path of ["/v1/members", "/v1/sd/prometheus"]) {
       for (const [condition, message] of refused) {

@@ -38,7 +38,7 @@ export function addDiscovery(app: App): void {
     if (/^\d+$/.test(query.port ?? "") && !(readNumber(query.port) > 0)) {
       throw new HttpProblem(400, "port is a number from 1 to 65535, or a NAME");
     }
-    const view = await openView(app.agent.views, query);
+    const view = await openView(app.agent, query);
     const { members, held } = view.published;
     view.close();
     // Prometheus keeps its targets after an error, but an empty list would remove them.

@@ -66,7 +66,7 @@ export function addMembers(app: App): void {
   }, async (call) => {
     const { index, wait } = call.query;
     const waitMs = waitMsOf(wait, call.request);
-    const view = await openView(app.agent.views, call.query);
+    const view = await openView(app.agent, call.query);
     const isKnown = () =>
       index === undefined
         ? hasTag(call.request, view.published.index)
@@ -105,7 +105,7 @@ export function addMembers(app: App): void {
     },
     ...RESUMABLE,
   }, async (call) => {
-    const view = await openView(app.agent.views, call.query);
+    const view = await openView(app.agent, call.query);
     const list = call.query.current ? "current" : "members";
     const lastId = call.request.headers.get("last-event-id");
     const changes = memberChanges(view, list, lastId);
@@ -119,7 +119,7 @@ export function addMembers(app: App): void {
     query: SELECTION,
     change: () => "release members",
   }, async (call) => {
-    const view = await openView(app.agent.views, call.query);
+    const view = await openView(app.agent, call.query);
     view.release();
     view.close();
   });
