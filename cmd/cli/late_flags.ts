@@ -53,6 +53,7 @@ export function lateFlagAdvice(names: readonly string[]): string[] {
  */
 export function lateFlagError(
   isRefused: (name: string) => boolean,
+  table: FlagTable,
   args: readonly string[],
   parsed: Arguments,
 ): FlagError | undefined {
@@ -62,6 +63,12 @@ export function lateFlagError(
   const late = positionals.slice(0, end < 0 ? undefined : end).map(flagNameOf)
     .find((name) => name !== undefined && isRefused(name));
   if (late === undefined) return undefined;
+  if (SELECTION_FLAG_NAMES.includes(late) && !Object.hasOwn(table, late)) {
+    return new FlagError(
+      `An event goes to all members, so -${late} cannot select them. Nothing was done`,
+      `Use 'serf query -results -${late} ...' with a handler for query:NAME; if it is the payload, put -- before it`,
+    );
+  }
   return new FlagError(
     `-${late} comes too late: the flags end at the name. Nothing was done`,
     `Put -${late} first, before the name; if it is not a flag, put -- before it`,
@@ -104,7 +111,7 @@ export function withoutSeparator(
 }
 
 /** Returns the name of the flag that a word is, or `undefined` for an ordinary payload. */
-export function flagNameOf(word: string): string | undefined {
+function flagNameOf(word: string): string | undefined {
   const name = meantFlag(word);
   if (name === undefined) return undefined;
   const rest = word.slice(word.indexOf(name) + name.length);

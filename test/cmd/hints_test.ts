@@ -17,9 +17,6 @@ const OBEYED = "follows an argument. It is applied, but HashiCorp's serf " +
 const DASH =
   "The payload is a dash, not standard input. To send a file's text, " +
   'write "$(cat FILE)".\n';
-const selection = (flag: string): string =>
-  `Warning: -${flag} becomes the payload, and all members get the event. ` +
-  `An event cannot select members; 'serf query -results -${flag} ...' can, with a handler for query:NAME.\n`;
 
 const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   [
@@ -123,9 +120,6 @@ const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   [["query", "load", "-"], DASH],
   [["event", "--", "deploy", "-"], ""],
   [["event", "-"], ""],
-  [["event", "restart", "-node=web2"], selection("node")],
-  [["event", "restart", "--tag=role=web"], selection("tag")],
-  [["event", "restart", "-where role=web"], selection("where")],
   [["event", "restart", "--", "-node=web2"], ""],
   [["event", "--", "restart", "-node=web2"], ""],
   [["event", "note", "-node web2 is slow"], ""],

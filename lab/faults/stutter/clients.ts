@@ -32,8 +32,8 @@ const HTTP_REQUESTS = [
   httpRequest("/v1/watch/members"),
   httpRequest("/v1/events?recent=10"),
   httpRequest("/v1/event-log?since=5s"),
-  httpRequest("/v1/events", { name: "nap" }),
-  httpRequest("/v1/events", { name: "job" }),
+  httpRequest("/v1/events", { name: "nap", coalesce: true }),
+  httpRequest("/v1/events", { name: "job", coalesce: true }),
   httpRequest("/v1/queries", { name: "none", timeout: TIMEOUT }),
   httpRequest("/v1/queries/results", { name: "ask", timeout: TIMEOUT }),
 ];

@@ -2,8 +2,9 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { FakeRpcPort } from "../../tools/command.ts";
+import { FakeRpcPort, serf } from "../../tools/command.ts";
 import { FakeTarget } from "../../tools/fake_agent.ts";
+import { tempFolder } from "../../tools/folder.ts";
 import { run } from "../../tools/run.ts";
 
 const BYTES_MAX = 16 * 1_024 * 1_024;
@@ -40,4 +41,19 @@ Deno.test("serf event and serf config push take standard input", async () => {
     long.stdout,
     "Error: - has more than 16777216 bytes, which is the most that can be sent\n",
   );
+});
+
+Deno.test("only an event without a file is coalesced by default", async () => {
+  using folder = tempFolder({ "a.pem": "a" });
+  const file = `-file=${folder.at("a.pem")}`;
+  const cases = [
+    [[], true],
+    [[file], false],
+    [[file, "-coalesce"], true],
+  ] as const;
+  for (const [flags, expected] of cases) {
+    const args = ["event", "-format=json", ...flags, "job"];
+    const { stdout } = await serf(args, { agent: new FakeTarget() });
+    assert.equal(JSON.parse(stdout).coalesce, expected, `${flags}`);
+  }
 });

@@ -18,6 +18,7 @@ const REFUSED: readonly (readonly [flag: string, ...args: string[]])[] = [
   ["dry-run", "query", "-results", "restart", "-dry-run"],
   ["rpc-addr", "query", "restart", ELSEWHERE],
   ["rpc-addr", "event", "deploy", ELSEWHERE],
+  ["file", "event", "deploy", "-file=app.tar"],
   ["rpc-auth", "event", "deploy", "-rpc-auth=secret"],
   ["rpc-addr", "event", "deploy", "-rpc-addr", "127.0.0.1:1"],
 ];
@@ -33,12 +34,30 @@ Deno.test("a flag that chooses the targets is refused in the place of a payload"
   }
 });
 
+Deno.test("serf event refuses a flag that would select members, and points to a query", async () => {
+  for (
+    const flags of [
+      ["-node=web2"],
+      ["--tag=role=web"],
+      ["-where role=web"],
+      ["-nodes-from", "hosts"],
+    ]
+  ) {
+    const agent = new FakeTarget();
+    const { code, stderr } = await serf(["event", "job", ...flags], { agent });
+    assert.match(stderr, /goes to all members.*\n.*serf query -results -/);
+    assert.deepEqual([code, agent.calls], [1, []]);
+  }
+});
+
 Deno.test("a payload may look like such a flag after --, and like any other flag", async () => {
   for (
     const [payload = "", ...args] of [
       [ELSEWHERE, "--", "deploy", ELSEWHERE],
       [ELSEWHERE, "deploy", "--", ELSEWHERE],
-      ...["--", "-coalesce=false", "-tag=v1", "-rpc-addr is wrong here"]
+      ["-tag=v1", "deploy", "--", "-tag=v1"],
+      ["--file=x", "--", "deploy", "--file=x"],
+      ...["--", "-coalesce=false", "--force", "-rpc-addr is wrong here"]
         .map((payload) => [payload, "deploy", payload]),
     ]
   ) {

@@ -32,7 +32,7 @@ Deno.test("serf event -file brings a file to the scripts of all members", async 
   const args = [`-file=${folder}/app.tar`, "deploy"];
   assert.deepEqual(await run(cluster.at(0), eventCommand, [], ...args), {
     code: 0,
-    stdout: "Event 'deploy' dispatched! Coalescing enabled: true. " +
+    stdout: "Event 'deploy' dispatched! Coalescing enabled: false. " +
       "2 other members have it already.\n",
   });
   for (const name of names) {

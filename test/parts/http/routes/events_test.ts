@@ -190,8 +190,8 @@ Deno.test("POST /v1/events sends an event", async () => {
   await using port = await servePort(target);
   using client = new HttpClient({ address: port.url });
   await client.userEvent("a", "é");
-  const body = { name: "b", payload_base64: "AP8=", coalesce: false };
+  const body = { name: "b", payload_base64: "AP8=", coalesce: true };
   await client.request("POST", "/v1/events", body);
-  assert.deepEqual(sent, [["a", [0xc3, 0xa9], true], ["b", [0, 0xff], false]]);
+  assert.deepEqual(sent, [["a", [0xc3, 0xa9], false], ["b", [0, 0xff], true]]);
   assert.deepEqual(access.lines, ["event a: ok", "event b: ok"]);
 });
