@@ -55,7 +55,8 @@ export const command: Command = agentCommand({
 
     For scripts, use -results: it reports how the handlers ended on each
     member, takes 64 KiB of output from each, and exits with 1 unless all have
-    succeeded. All members run at the same time; 'serf rollout' goes in waves.
+    succeeded, or with 3 if it has skipped a member that has just left. All
+    members run at the same time; 'serf rollout' goes in waves.
     $ serf query load
     $ serf query -results -where role=web restart`,
   waitsForStart: true,

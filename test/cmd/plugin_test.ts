@@ -11,8 +11,13 @@ import { shellWords } from "../../lib/kit/shell_words.ts";
 import { readMemberList } from "../../lib/parts/plugins/preview.ts";
 import { listingStep } from "../../lib/parts/plugins/programs/as_root.ts";
 import { loadKind } from "../../lib/parts/plugins/registry.ts";
+import {
+  firstPushText,
+  NO_CONFIGS,
+} from "../../lib/parts/pushed_files/wording.ts";
 import type { RpcPlugin } from "../../lib/rpc/protocol.ts";
 import { viewMemberOf } from "../../lib/views/member.ts";
+import { FakeTarget } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { testVirtual } from "../tools/virtual/cluster.ts";
 import { serf } from "../tools/command.ts";
@@ -377,4 +382,31 @@ Deno.test("serf plugin show fits its samples to -set", async () => {
   const [, text] = await plugin("show", "prometheus", "-set=file=/x/own.json");
   assert.match(text, /files: \["\/x\/own\.json"\]/);
   assert.equal((await plugin("show", "prometheus", "-set=fiel=/x"))[0], 1);
+});
+
+Deno.test("serf plugin status exits with 3 for an error, but not for a wait or a change", async () => {
+  const late = { ...IN_STEP, in_step: false };
+  const error = { text: "It fails", since: "T" };
+  const firstPush = `${firstPushText("app")}; ${NO_CONFIGS}`;
+  const plugins: RpcPlugin[] = [
+    IN_STEP,
+    { ...late, name: "changing" },
+    { ...late, name: "cold", held: { by: "cold", since: "T", text: "" } },
+    {
+      ...late,
+      name: "new",
+      use: "config-sync",
+      error: { ...error, text: firstPush },
+    },
+    { ...late, name: "broken", error },
+    { ...late, name: "unread", error: { ...error, unread: true } },
+  ];
+  const agent = new FakeTarget({ plugins: { configPaths: [], plugins } });
+  const status = (...args: string[]) =>
+    serf(["plugin", "status", ...args], { agent });
+  const codes = [];
+  for (const { name } of plugins) codes.push((await status(name)).code);
+  assert.deepEqual(codes, [0, 0, 0, 0, 3, 3]);
+  const { code, stderr } = await status("-format=json");
+  assert.deepEqual([code, stderr], [3, "Not in step: broken, unread\n"]);
 });

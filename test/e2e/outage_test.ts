@@ -59,7 +59,7 @@ testCluster("an outage never looks fine", async (cluster, step) => {
     const wanted = `none of 2 healthy, but 2 still get traffic; ${cause}`;
     await cluster.eventually("all say so", async () => {
       const { doctor: { code, stdout }, top } = await site.verdicts();
-      const status = await lb.succeed("ours", "plugin", ["status"]);
+      const { stdout: status } = await lb.command("ours", "plugin", ["status"]);
       return code === 2 &&
           stdout.includes(`FAIL  roles        web: ${summary}`) &&
           top.includes(`FAIL  web: ${summary}`) &&

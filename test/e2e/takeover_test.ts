@@ -281,7 +281,7 @@ class Operator {
       await this.#editFile(result.stdout);
       result = await this.#install(flagIn(result.stdout, suitsAll));
     }
-    assert.equal(result.code, 0, result.stdout);
+    assertInstalled(result);
     // The status at its end is out of date soon.
     this.#said = result.stdout.replace(/^haproxy: .*/ms, "");
   }
@@ -301,7 +301,7 @@ class Operator {
       const flag = flagIn(text);
       if (flag.length > 0) {
         await this.remove();
-        assert.equal((await this.#install(flag)).code, 0);
+        assertInstalled(await this.#install(flag));
         await haproxy.reload();
       } else if (status?.in_step && await this.#editFile(this.#said + text)) {
         return "the file has changed";
@@ -421,6 +421,11 @@ const UNMATCHED_BACKUP =
   /s(\d) \(backup\).*\n.* tag backup=yes .* settings .* reload its agent/g;
 const DELETION = /(?<=Delete the lines? (?:"[^"]+", )*)"(server \S+)"/g;
 const TEMPLATE_DELETION = /"(server-template \S+)".*\n *Delete a template/g;
+
+/** An installation whose status has an error, such as a missing reload, exits with 3. */
+function assertInstalled({ code, stdout }: CliResult): void {
+  assert.equal(code, /^ {2}error /m.test(stdout) ? 3 : 0, stdout);
+}
 
 /** The words of the flag that the advice says to install with, as a shell would pass them. */
 function flagIn(advice: string, suitsAll = ""): string[] {

@@ -40,7 +40,9 @@ Deno.test({
     /** Adds a plug-in, and the lines that `install` prints. */
     const install = async (options: string) => {
       const { root_commands } = JSON.parse(
-        await machine.call(`serf plugin install ${options} -format=json`),
+        await machine.call(
+          `serf plugin install ${options} -format=json || [ $? = 3 ]`,
+        ),
       );
       for (const line of root_commands) {
         await machine.call(`echo '${line}' >> /etc/serf/root-commands`);

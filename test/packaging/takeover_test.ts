@@ -56,7 +56,7 @@ Deno.test({
     const lb = cluster.at("lb");
     const prints = (command: string, pattern: RegExp): Promise<void> =>
       untilTrue(`${command} prints ${pattern}`, async () => {
-        const output = await lb.call(command);
+        const output = await lb.call(`${command} || [ $? = 3 ]`);
         return pattern.test(output) || output;
       }, { withinMs: 120_000 });
     const bothAnswer = (): Promise<void> =>
@@ -70,12 +70,12 @@ Deno.test({
       echo haproxy -c -f /etc/haproxy/.haproxy.cfg.serf.new >> /etc/serf/root-commands
       usermod -aG haproxy serf
       systemctl restart serf
-      serf plugin install haproxy -where role=web -set backend=web`);
+      serf plugin install haproxy -where role=web -set backend=web || [ $? = 3 ]`);
     assert.ok(said.includes(`server_args=${TLS} check'`), said);
 
     // The running HAProxy has the members, but a reload without the lines would have no server.
     await prints("serf plugin status", /the file cannot be updated/);
-    const status = await lb.call("serf plugin status");
+    const status = await lb.call("serf plugin status || [ $? = 3 ]");
     assert.match(
       status,
       /Keep the lines "server s1", .* until the plug-in is in/,

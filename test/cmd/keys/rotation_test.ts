@@ -132,3 +132,34 @@ testVirtual(
     assert.equal(deadlines().at(-1), deadlines()[0]);
   },
 );
+
+for (
+  const [what, flags, code] of [
+    ["exits with 3", [], 3],
+    ["exits with 0 if -keep-old was given", ["-keep-old=10m"], 0],
+  ] as const
+) {
+  testVirtual(
+    `a rotation that locks out a member ${what}, also after -resume`,
+    async (cluster) => {
+      const { first, command } = await waitingRotation(cluster, ...flags);
+      command.signal("SIGKILL");
+      await cluster.pause(61 * MINUTE_MS);
+      const end = await first.serf("keys", "-rotate", "-resume");
+      assert.equal(end.code, code, end.stdout);
+      assert.equal(/locked out: n2/.test(end.stderr), code === 3);
+    },
+  );
+}
+
+testVirtual(
+  "an aborted rotation locks out no member that left before it",
+  async (cluster) => {
+    const { first, command } = await waitingRotation(cluster);
+    command.signal("SIGKILL");
+    await cluster.pause(61 * MINUTE_MS);
+    const { code, stdout } = await first.serf("keys", "-rotate", "-abort");
+    assert.equal(code, 0, stdout);
+    assert.equal(first.disk.readText(KEYRING)?.replace(/\s/g, ""), OLD_KEYS);
+  },
+);

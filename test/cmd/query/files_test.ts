@@ -109,3 +109,17 @@ Deno.test("mistakes with files, and a late -h, fail before the agent is asked", 
     assert.equal(code, 0);
   }
 });
+
+Deno.test("a truncated output gives exit code 3 only with -output-dir, and a failure still gives 1", async () => {
+  using folder = tempFolder({});
+  const eventHandlers = ["query:long=seq 20000", "query:bad=seq 20000; false"];
+  await using agent = await TestAgent.start("a", { eventHandlers });
+  const ask = (...args: string[]) =>
+    serf(["query", "-results", ...args], { agent });
+  const dir = `-output-dir=${folder.path}`;
+  const { code, stderr } = await ask(dir, "long");
+  assert.equal(code, 3);
+  assert.match(stderr, /The output of a is truncated/);
+  assert.equal((await ask("long")).code, 0);
+  assert.equal((await ask(dir, "bad")).code, 1);
+});

@@ -138,7 +138,11 @@ Deno.test("members that the agent misses count after its restart, and one that h
   using folder = tempFolder({});
   const eventHandlers = ["query:job=true"];
   const start = () =>
-    TestAgent.start("a", { eventHandlers, snapshotPath: `${folder.path}/s` });
+    TestAgent.start("a", {
+      eventHandlers,
+      httpTrustLocal: true,
+      snapshotPath: `${folder.path}/s`,
+    });
   await using b = await TestAgent.start("b", { eventHandlers });
   await using c = await TestAgent.start("c", { eventHandlers });
   {
@@ -147,8 +151,27 @@ Deno.test("members that the agent misses count after its restart, and one that h
     await c.agent.leaveCluster();
     await until("c has left", () => a.agent.aliveCount === 2);
     const { code, rows, away } = await ask(a, "job");
-    assert.deepEqual([code, rows], [0, ["a ok", "b ok"]]);
+    assert.deepEqual([code, rows], [3, ["a ok", "b ok"]]);
     assert.deepEqual(away, [{ name: "c", status: "left" }]);
+    assert.equal((await ask(a, "-where=status=alive", "job")).code, 0);
+    {
+      await using ends = new AsyncDisposableStack();
+      const httpAddr = freeAddress().text;
+      await new OpenParts().open("ports", a.agent, {
+        ...DEFAULT_SETTINGS,
+        httpAddr,
+      }, ends);
+      using http = new HttpClient({ address: `http://${httpAddr}` });
+      const isOk = async (where: Record<string, string>) =>
+        (await http.request<{ ok: boolean }>("POST", "/v1/queries/results", {
+          name: "job",
+          where,
+        })).ok;
+      assert.deepEqual(
+        [await isOk({}), await isOk({ status: "alive" })],
+        [false, true],
+      );
+    }
     const { stdout } = await serf(["query", "-results", "job"], { agent: a });
     assert.match(stdout, /have just left: c\n2 of 2 succeeded/);
     await b.agent.shutdown();
@@ -161,6 +184,8 @@ Deno.test("members that the agent misses count after its restart, and one that h
     assert.deepEqual(away, [{ name: "c", status: "left" }]);
   }
   assert.equal((await serf(["force-leave", "b"], { agent: a })).stderr, "");
+  assert.equal((await ask(a, "job")).code, 3);
+  await serf(["force-leave", "c"], { agent: a });
   assert.equal((await ask(a, "job")).code, 0);
 });
 

@@ -25,7 +25,7 @@ import { loadRelease, type Release } from "./release.ts";
 const CONFIG_FILE = "/etc/serf/agent.json";
 const RUNTIME_DIRECTORY = "/run/serf";
 /** The virtual time after which a test counts as hanging, ms. */
-const TEST_MS_MAX = 3_600_000;
+const TEST_MS_MAX = 7_200_000;
 const UNTIL_MS_MAX = 300_000;
 const LOOK_INTERVAL_MS = 50;
 /** Enough for an update to reach all members of a small cluster, ms. */

@@ -40,7 +40,7 @@ export class Applier {
       await this.apply(members);
       const verifyResult = await ask();
       if (verifyResult.is === "different") {
-        throw new PluginError(verifyResult.text, { step: verifyResult.step });
+        throw new PluginError(verifyResult.text, verifyResult);
       }
     }
     this.phase = "applied";

@@ -121,7 +121,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
           const step = needsRoot && !isOldVersion
             ? await setupStep()
             : undefined;
-          if (reason && step) throw new PluginError(reason, { step });
+          if (reason && step) {
+            throw new PluginError(reason, { step, isUnread: true });
+          }
           const text = `${reason}. ${(cause as Error).message}`;
           throw new PluginError(text, { cause });
         }
@@ -139,7 +141,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
           ? `dnsmasq ${version} may still know members that have left`
           : await server.difference();
         if (text === undefined) return { is: "same" };
-        return { is: "different", text, step: await setupStep() };
+        const step = await setupStep();
+        return { is: "different", text, step, isUnread: step !== undefined };
       },
     };
   },
