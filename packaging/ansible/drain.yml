@@ -54,4 +54,5 @@
     # A drain that was there before, or has a reason, belongs to somebody else.
     - name: End the drain, and wait until the server gets traffic
       ansible.builtin.shell: "{{ serf_command }} drain -wait -undo"
+      # Exit code 3 stops the play too: a load balancer has missed this, and would miss the next drain.
       when: drain is changed and 'drain.reason' not in (info.stdout | from_json).tags
