@@ -82,6 +82,8 @@ const CALLS: Readonly<Record<string, (context: Context) => unknown>> = {
   },
   "RpcClient.connect, a malformed address": ({ library }) =>
     library.RpcClient.connect({ address: "[" }),
+  "SerfNode.members, an empty condition": ({ node }) =>
+    node.members({ where: EMPTY }),
   "RpcClient.connect, nothing listens": ({ library, unused }) =>
     library.RpcClient.connect({ address: unused }),
   "RpcClient.members, a malformed condition": ({ rpc }) =>
