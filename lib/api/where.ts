@@ -35,13 +35,18 @@ export function targetsIn(
   };
 }
 
-/** Filters a member list by the `where` conditions. */
+/**
+ * Filters a member list by the `where` conditions.
+ *
+ * @param all lists the whole cluster, by which an exclusion is judged
+ */
 export async function membersWhere<T extends Selectable>(
   members: readonly T[],
   where: TextMap,
+  all: Parameters<typeof checkConditions>[1],
 ): Promise<T[]> {
   const conditions = conditionsIn(where);
-  await checkConditions(conditions, () => members);
+  await checkConditions(conditions, all);
   return await selectWhere(members, conditions);
 }
 

@@ -69,11 +69,11 @@ export async function selectWhere<T extends Selectable>(
  */
 export async function checkConditions(
   conditions: readonly Condition[],
-  members: () => readonly Selectable[],
+  members: () => readonly Selectable[] | Promise<readonly Selectable[]>,
 ): Promise<void> {
   validateConditions(conditions, await compilerFor(conditions));
   if (!conditions.some(({ isNegated }) => isNegated)) return;
-  requireExclusions(conditions, await knownOf(members()));
+  requireExclusions(conditions, await knownOf(await members()));
 }
 
 /**

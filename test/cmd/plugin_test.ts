@@ -285,7 +285,7 @@ testVirtual("config-sync says how to make the first push", async (cluster) => {
     /^config-sync: NOT in step, waiting for the first push of 'web'\n/,
   );
   const [, advice = ""] = /next +serf (.*)/.exec(status) ?? [];
-  machine.disk.writeText("/tmp/new.json", "{}", 0o600);
+  machine.disk.writeText("/tmp/new.json", "{}");
   await run(...advice.replace("FILE", "/tmp/new.json").split(" "));
   assert.equal(machine.disk.readText("/tmp/web.json"), "{}");
   assert.doesNotMatch(await run("plugin", "status"), /NOT in step/);
@@ -396,7 +396,7 @@ Deno.test("serf plugin status exits with 3 for an error, but not for a wait or a
       ...late,
       name: "new",
       use: "config-sync",
-      error: { ...error, text: firstPush },
+      error: { ...error, text: firstPush, waits: true },
     },
     { ...late, name: "broken", error },
     { ...late, name: "unread", error: { ...error, unread: true } },

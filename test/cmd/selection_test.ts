@@ -378,6 +378,17 @@ Deno.test("every entry point selects the same members", async (t) => {
     assert.deepEqual((await fleet.http.members(selection)).members, []);
   });
 
+  await t.step(
+    "a filter does not change how an exclusion is judged",
+    async () => {
+      const selection = { name: "db10", where: { "name!": "web1,db1" } };
+      await assert.rejects(
+        fleet.client.members(selection),
+        /excludes no member/,
+      );
+    },
+  );
+
   await t.step("a URL refuses an empty or mistyped condition", async () => {
     const refused = [
       ["status!=faild", /no status 'faild'/],

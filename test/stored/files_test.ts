@@ -153,7 +153,7 @@ Deno.test("the record of a key rotation gives back any rotation", async () => {
 
 Deno.test("the directory of pushed files gives back any content, and its versions", async () => {
   const names = fc.stringMatching(/^[\w.-]{1,64}$/);
-  const times = fc.integer({ min: 1, max: 2 ** 42 });
+  const times = fc.integer({ min: 2, max: 2 ** 42 });
   const metrics = new Metrics().of(FILE_METRICS);
   const property = fc.property(
     fc.tuple(names, ANY_BYTES, times, hexText(32), ANY_TEXT),
@@ -174,6 +174,7 @@ Deno.test("the directory of pushed files gives back any content, and its version
       assert.deepEqual(await second.read(sha256), content);
       assert.deepEqual(await second.readPushedTable(assert.fail), {
         versions: [version],
+        last: {},
       });
     },
   );

@@ -18,11 +18,12 @@ export class UsedVersions {
   /** By the name of the config. Whole digests would not fit into the frame of the largest table. */
   readonly #digests = new Map<string, string>();
 
-  /** @param stored what `fieldFor` has returned in an earlier run */
+  /** @param stored the `used` of an earlier run. After 0.3.0, any version may be installed */
   load(versions: readonly PushedVersion[], stored: unknown): void {
-    for (const [name, digest] of Object.entries(Object(stored))) {
-      const isOffered = versions.some((each) => each.name === name);
-      if (isOffered) this.#digests.set(name, String(digest));
+    const digests = new Map(Object.entries(Object(stored)));
+    for (const { name } of versions) {
+      const digest = stored === undefined ? "unknown" : digests.get(name);
+      if (digest !== undefined) this.#digests.set(name, String(digest));
     }
   }
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { testVirtual } from "../../tools/virtual/cluster.ts";
-import { FILE, Fleet, syncWith, USER } from "./fleet.ts";
+import { BODIES, FILE, Fleet, syncWith, USER } from "./fleet.ts";
 
 const VALIDATING = syncWith({
   check: ["validate", "{file}"],
@@ -84,5 +84,26 @@ testVirtual(
     await fleet.first.restart();
     await cluster.pause(120_000);
     assert.equal(fleet.fileOf("a"), "repaired\n");
+  },
+);
+
+testVirtual(
+  "an upgrade moves no member to an older version",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a", "b");
+    for (const text of ["one\n", "a\n", "a b\n"]) await fleet.push(text);
+    const b = cluster.at("b");
+    await b.stop("SIGINT");
+    const path = `${BODIES}/configs.json`;
+    const entries = JSON.parse(b.disk.readText(path) ?? "");
+    b.disk.writeText(
+      path,
+      JSON.stringify(entries.with(-1, { format: 1, serf: "0.3.0" })),
+    );
+    for (let i = 0; i < 2; i++) {
+      await b.restart();
+      await cluster.pause(120_000);
+      assert.equal(fleet.fileOf("b"), "a\n");
+    }
   },
 );

@@ -217,6 +217,23 @@ testVirtual(
   },
 );
 
+testVirtual(
+  "an absent member stops an adoption, until it is forced to leave",
+  async (cluster) => {
+    const site = await stoppedSite(cluster, keyed(OLD_KEY));
+    for (const each of site) await each.restart(keyed(NEW_KEY));
+    const [first, last] = site;
+    await last.stop("SIGKILL");
+    await cluster.pause(60_000);
+    const { code, stderr } = await first.serf("config", "adopt");
+    assert.equal(code, 1);
+    assert.match(stderr, /s2 .*serf force-leave/s);
+    await succeed(first, "force-leave", "s2");
+    await cluster.pause(5_000);
+    await succeed(first, "config", "adopt");
+  },
+);
+
 testVirtual("the clean-up spares held files", async (cluster) => {
   const [member] = await stoppedSite(cluster, keyed(OLD_KEY));
   await member.stop("SIGINT");
@@ -292,6 +309,7 @@ const HARMLESS: Readonly<
     const status = await site[0].serf("config", "status");
     assert.match(status.stdout, /s2 +holds back a version from another key/);
     assert.equal(status.code, 1);
+    assert.equal((await cluster.at("new").serf("config", "adopt")).code, 1);
     assert.equal(
       await succeed(site[1], "config", "adopt"),
       "Adopted: app, secret\n",

@@ -75,13 +75,18 @@ testVirtual(
 );
 
 testVirtual(
-  "a push prints the warning of members whose public files have the secret already",
+  "public files that have a secret already refuse it, and warn of their mode",
   async (cluster) => {
     const fleet = await Fleet.start(cluster);
-    const [a, b] = await cluster.start(["a", "b", "c"], { ...USER, ...KEY });
+    const [a, b] = await cluster.start(["a", "b", "c"], {
+      ...syncWith({ mode: "0600" }),
+      ...KEY,
+    });
     assert.doesNotMatch((await pushSecret(fleet)).stdout, /Warning/);
     for (const { disk } of [a, b]) disk.chmod(FILE, 0o644);
-    const { code, stdout } = await pushSecret(fleet);
+    // Otherwise the refusal would come only at a rollback to this version.
+    assert.equal((await pushSecret(fleet)).code, 1);
+    const { code, stdout } = await fleet.push("public\n");
     assert.equal(code, 0);
     assert.match(stdout, /\nWarning from a, b: All users can read \/tmp\/app/);
   },

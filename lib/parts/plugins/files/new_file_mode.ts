@@ -19,8 +19,6 @@ import {
   PRIVATE_MODE,
   PUBLIC_MODE,
 } from "./file_access.ts";
-import { isSame } from "./file_writer.ts";
-import { readTargetBytes } from "./target_file.ts";
 
 export const MODE: OptionSpec<string | undefined> = omittable(
   textOption(
@@ -87,13 +85,12 @@ export class NewFileMode {
   }
 
   /**
-   * Call it after `follow`, with the content of a secret.
+   * Call it after `follow`, if the source is a secret.
    *
-   * @throws {PluginError} if all users could read the content, unless the file has it already
+   * @throws {PluginError} if all users can read the file
    */
-  async refuseExposure(content: Uint8Array): Promise<void> {
+  refuseExposure(): void {
     if (this.warnings.length === 0) return;
-    if (isSame(content, await readTargetBytes(this.#file))) return;
     this.warnings = [];
     throw new PluginError(
       `The pushed file is private, but all users can read ${this.#file}`,

@@ -133,6 +133,7 @@ class CycleSite implements Disposable {
       pushedFiles: {
         read: () => Promise.resolve(this.#pushed),
         absenceText: () => "no version",
+        isAwaited: () => true,
         subscribe: () => ({ report() {}, close() {} }),
       },
     }) as FilePlugin;

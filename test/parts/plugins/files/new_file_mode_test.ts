@@ -44,6 +44,7 @@ async function install(
     pushedFiles: {
       read: () => Promise.resolve(pushed),
       absenceText: () => "no version",
+      isAwaited: () => true,
       subscribe: () => ({ report() {}, close() {} }),
     },
   });
