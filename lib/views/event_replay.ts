@@ -38,7 +38,8 @@ export function replayEvents(
   const affected = new Set(
     events.flatMap(({ members }) => members).filter((member) => {
       const current = known.get(member.name);
-      return current !== undefined &&
+      // A restored member went away before our start, however late its event came.
+      return current !== undefined && !current.isRestored &&
         (isUnhealthy(member) || isUnhealthy(current));
     }).map(({ name }) => name),
   );

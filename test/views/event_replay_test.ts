@@ -21,7 +21,7 @@ function observed(): {
   cluster: FakeCluster;
   set(...change: Parameters<FakeCluster["set"]>): void;
   /** The list of an agent that had no view until now. */
-  young(): string;
+  young(restored?: readonly string[]): string;
 } {
   const cluster = formed("x1 x2 x3 x4 x5 x6 x7 x8 x9");
   cluster.set("alive", "a b c d", WEB);
@@ -38,13 +38,16 @@ function observed(): {
         .filter(({ name }) => names.split(" ").includes(name));
       events.push({ type, atMs: cluster.nowMs, members });
     },
-    young() {
+    young(restored = []) {
       const { nowMs, members } = cluster;
       const wallMs = (ms: number) => ms;
       const engine = new ViewEngine({ rules: RULES, startedMs: 0, wallMs });
       const present = members.map((each): MemberChange => [
         each.name,
-        viewMember(each, 0),
+        {
+          ...viewMember(each, 0),
+          ...(restored.includes(each.name) && { isRestored: true }),
+        },
       ]);
       replayEvents(engine, present, events);
       engine.handleMembers(present, nowMs);
@@ -97,4 +100,13 @@ Deno.test("a first view does not take a server that was always healthy for one t
   set("alive", "b c d", CRITICAL);
   cluster.advance(5_000);
   assert.match(young(), /^a b! c! d! x1 /);
+});
+
+Deno.test("a first view does not revive servers that failed before the agent started", () => {
+  const { cluster, set, young } = observed();
+  const dead = "a b c d x1 x2 x3 x4 x5";
+  set("failed", dead);
+  cluster.advance(1_000);
+  assert.match(young(), /shrink$/);
+  assert.match(young(dead.split(" ")), /^(\w+:failed ){9}x6 x7 x8 x9$/);
 });
