@@ -275,6 +275,7 @@ export class MemberTable {
   restoreFrom(snapshot: SnapshotMembers): void {
     this.#restored = new RestoredMembers(this.#core, snapshot, {
       has: (name) => this.has(name),
+      isAliveAt: (address) => this.entryAt(address)?.status === "alive",
       intents: this.#intents,
       onChange: (name) => {
         this.touch(name);

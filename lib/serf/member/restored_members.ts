@@ -20,7 +20,12 @@
  * removed.
  */
 
-import { formatIp, parseIp, splitHostPort } from "../../kit/address.ts";
+import {
+  formatEndpoint,
+  formatIp,
+  parseIp,
+  splitHostPort,
+} from "../../kit/address.ts";
 import type { NodeState } from "../../wire/messages.ts";
 import type { LeaveIntent } from "../../wire/serf_messages.ts";
 import type { SerfBase } from "../base.ts";
@@ -66,6 +71,7 @@ export interface SnapshotMembers {
 interface Table {
   /** Whether this process has met a member. */
   has(name: string): boolean;
+  isAliveAt(address: string): boolean;
   readonly intents: Pick<RecentIntents, "get" | "names">;
   onChange(name: string): void;
 }
@@ -229,7 +235,11 @@ export class RestoredMembers {
   #lastSeenAlive(name: string): Member | undefined {
     if (this.#core.state !== "alive" || this.#table.has(name)) return undefined;
     const stored = this.#snapshot.member(name);
-    return stored?.wasAlive ? stored.member : undefined;
+    if (!stored?.wasAlive) return undefined;
+    // A handler that keeps a pool of addresses would remove the member's successor.
+    const { ip, port } = stored.member;
+    const isReplaced = this.#table.isAliveAt(formatEndpoint(ip, port));
+    return isReplaced ? undefined : stored.member;
   }
 
   /** Bypasses the snapshot, because the caller records whether the member is expected back. */

@@ -299,3 +299,14 @@ Deno.test("a member that the peer only suspects causes an event once it has fail
   cluster.run(2 * MINUTE_MS);
   assert.deepEqual(departuresAt(again), ["member-failed: dead"]);
 });
+
+Deno.test("a member whose address a live member has taken causes no event", () => {
+  const [cluster, , us, dead, next] = startWith("us", "dead", "next");
+  for (const node of [us!, dead!]) cluster.crash(node);
+  cluster.run(10 * MINUTE_MS);
+  const disk = utf8Bytes(us!.disk.replaceAll(dead!.address, next!.address));
+  const again = cluster.revive(us!, { disk });
+  cluster.run(2 * MINUTE_MS);
+  assert.equal(again.engine.member("dead")?.status, "failed");
+  assert.deepEqual(departuresAt(again), []);
+});
