@@ -359,6 +359,13 @@ for (const how of ["restart", "reload"]) {
         : restart(a, { tags: next }));
       assert.deepEqual(await a.tags(), { ...next, same: "2" });
     }
+    if (how === "restart") return;
+    assert.deepEqual(
+      a.log.match(/(?<=Edited settings replace .*: ).*/g)?.map((names) =>
+        names.split(", ").sort()
+      ),
+      [["added", "deleted", "edited", "removed"]],
+    );
   });
 }
 
@@ -379,3 +386,106 @@ testVirtual("changes of tags without room stop no restart", async (cluster) => {
   assert.deepEqual(await a.tags(), tags);
   assert.match(a.log, /\[WARN\] agent: .* no room .*: one\n/);
 });
+
+/** Edits of the snapshot of `b`, after which it does not prove that `b` has missed an event. */
+const DOUBTFUL_SNAPSHOTS: Record<string, (text: string) => string> = {
+  "has no owner": (text) => text.replaceAll(/^# owner: .*\n/gm, ""),
+  "is two days old": (text) =>
+    text.replaceAll(/(?<=^# ran: )\d+/gm, (ms) => `${+ms - 2 * 86_400_000}`),
+  "has only one of the live members": (text) =>
+    text.replaceAll("10.0.0.1:", "10.0.9.1:"),
+};
+
+for (const [title, edit] of Object.entries(DOUBTFUL_SNAPSHOTS)) {
+  testVirtual(
+    `a snapshot that ${title} brings no old events`,
+    async (cluster) => {
+      const { members: [a, b, c], runsOf } = await startSite(cluster, SNAPSHOT);
+      await b.stop("SIGINT");
+      await a.serf("force-leave", "-prune", "b");
+      await a.serf("event", "old");
+      await cluster.pause(40_000);
+      const path = SNAPSHOT.snapshot_path;
+      b.disk.writeText(path, edit(b.disk.readText(path)!), 0o600);
+      // The join of the seed wins against the rejoin from the snapshot.
+      const heal = cluster.system.network.cut([c.machine.ip]);
+      await b.restart({ start_join: [a.machine.ip] });
+      heal();
+      await a.serf("event", "new");
+      await cluster.pause(60_000);
+      assert.deepEqual(runsOf(b), ["new"]);
+    },
+  );
+}
+
+const FILES = { ...SNAPSHOT, bodies_dir: "/var/lib/serf/bodies" };
+const MISSED = ["v1", "v2", "v3", "restart"];
+
+/** While `b` is off, `a` sends three files, of which the first is the largest, and a plain event. */
+async function missFiles(cluster: VirtualCluster) {
+  const site = await startSite(cluster, FILES);
+  const [a, b] = site.members;
+  await b.stop("SIGINT");
+  for (const [i, name] of MISSED.slice(0, 3).entries()) {
+    a.disk.writeText("/tmp/file", name.repeat(300_000 / 100 ** i));
+    await a.serf("event", "-file=/tmp/file", name);
+  }
+  await a.serf("event", "-coalesce=false", "restart");
+  await cluster.pause(20_000);
+  return site;
+}
+
+for (const isRestarted of [false, true]) {
+  testVirtual(
+    `missed files run in order (planned restart: ${isRestarted})`,
+    async (cluster) => {
+      const { members: [, b], runsOf } = await missFiles(cluster);
+      const heal = cluster.system.network.cut([b.machine.ip], [7947]);
+      if (!isRestarted) heal();
+      await b.restart();
+      if (isRestarted) {
+        await b.stop("SIGSTKFLT");
+        assert.deepEqual(runsOf(b), []);
+        heal();
+        await b.restart();
+      }
+      await cluster.pause(60_000);
+      assert.deepEqual(runsOf(b), MISSED);
+      assert.doesNotMatch(b.log, /Lost event/);
+    },
+  );
+}
+
+testVirtual(
+  "a missing file delays missed events briefly, and no live event",
+  async (cluster) => {
+    const { members: [a, b], runsOf } = await missFiles(cluster);
+    const heal = cluster.system.network.cut([b.machine.ip], [7947]);
+    await b.restart();
+    await a.serf("event", "-coalesce=false", "live");
+    await cluster.pause(7_000);
+    assert.deepEqual(runsOf(b), ["live", "restart"]);
+    heal();
+    await cluster.pause(120_000);
+    assert.deepEqual(runsOf(b).slice(2).sort(), ["v1", "v2", "v3"]);
+  },
+);
+
+testVirtual(
+  "missed events wait while a download makes progress",
+  async (cluster) => {
+    const { members: [a, b], runsOf } = await missFiles(cluster);
+    cluster.system.network.cut([b.machine.ip], [7947]);
+    await b.restart();
+    const { name } = a.disk.list(FILES.bodies_dir).find(({ name }) =>
+      name.length === 64
+    )!;
+    for (let bytes = 1; bytes < 20; bytes++) {
+      b.disk.writeText(`${FILES.bodies_dir}/${name}.part`, "v".repeat(bytes));
+      await cluster.pause(1_000);
+    }
+    assert.deepEqual(runsOf(b), []);
+    await cluster.pause(7_000);
+    assert.deepEqual(runsOf(b), ["restart"]);
+  },
+);
