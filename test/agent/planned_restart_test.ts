@@ -390,8 +390,6 @@ testVirtual("changes of tags without room stop no restart", async (cluster) => {
 /** Edits of the snapshot of `b`, after which it does not prove that `b` has missed an event. */
 const DOUBTFUL_SNAPSHOTS: Record<string, (text: string) => string> = {
   "has no owner": (text) => text.replaceAll(/^# owner: .*\n/gm, ""),
-  "is two days old": (text) =>
-    text.replaceAll(/(?<=^# ran: )\d+/gm, (ms) => `${+ms - 2 * 86_400_000}`),
   "has only one of the live members": (text) =>
     text.replaceAll("10.0.0.1:", "10.0.9.1:"),
 };

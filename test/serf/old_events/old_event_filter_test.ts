@@ -5,9 +5,10 @@
 
 import assert from "node:assert/strict";
 import { readSnapshot } from "../../../lib/serf/snapshot/file.ts";
+import { ownerLine } from "../../../lib/serf/snapshot/owner.ts";
 import { encodePushPull } from "../../../lib/wire/serf_messages.ts";
 import { EngineCluster, joined, type Node } from "../../tools/serf/cluster.ts";
-import { mergeState, Parts } from "../../tools/serf/parts.ts";
+import { mergeState, Parts, SELF } from "../../tools/serf/parts.ts";
 
 const NO_BYTES = new Uint8Array(0);
 /** Time in which each member exchanges its state with others, ms. */
@@ -267,7 +268,12 @@ for (const way of ["joins", "restarts with its snapshot"]) {
 }
 
 /** A state with one event of Lamport time 1. */
-function stateWith(name: string, ageMs: number | undefined): Uint8Array {
+/** @param leftMembers the only members that it lists */
+function stateWith(
+  name: string,
+  ageMs: number | undefined,
+  leftMembers: string[] = [],
+): Uint8Array {
   const event = {
     name,
     payload: NO_BYTES,
@@ -277,8 +283,8 @@ function stateWith(name: string, ageMs: number | undefined): Uint8Array {
     ltime: 1n,
     eventLTime: 5n,
     queryLTime: 1n,
-    leftMembers: [],
-    statusLTimes: new Map(),
+    leftMembers,
+    statusLTimes: new Map(leftMembers.map((each) => [each, 0n])),
     events: [{ ltime: 1n, events: [event] }],
   });
 }
@@ -401,3 +407,23 @@ Deno.test("an event older than a day is logged once, and stays old without its a
     '[WARN] serf: Skipping the missed user event "reboot": it is older than a day',
   ]);
 });
+
+for (
+  const [offMs, ageMs, count] of [
+    [HOUR_MS, undefined, 1],
+    [48 * HOUR_MS, HOUR_MS, 1],
+    [48 * HOUR_MS, undefined, 0],
+  ] as const
+) {
+  Deno.test(`a node that left ${offMs} ms ago runs ${count} missed events of the age ${ageMs}`, () => {
+    const text = `${ownerLine(SELF)}\nalive: a b\n# ran: 1\nleave\n`;
+    const restored = readSnapshot(new TextEncoder().encode(text), {
+      rejoinAfterLeave: true,
+    });
+    const parts = new Parts({ snapshot: { restored } });
+    Object.assign(parts.core.dependencies, { wallMs: () => offMs });
+    parts.core.oldEventFilter.met();
+    mergeState(parts, stateWith("deploy", ageMs, [SELF]), true);
+    assert.equal(parts.takeEvents().length, count);
+  });
+}
