@@ -1,11 +1,10 @@
 /**
- * Passes events to the handlers in order, although their files arrive in any order.
+ * Passes events of one name to the handlers in order, although their files arrive in any order.
  *
- * An event with a file waits for the earlier events with files. A missed event without a file waits
- * only for earlier missed events. No other event waits, because it may be urgent.
+ * No other event waits for a download: it may be urgent, and a waiting event is lost in a crash.
  *
  * The search for a lost file takes minutes. So once the downloads make no progress, the missing
- * files no longer hold up other events. Their own events run when the files arrive.
+ * files no longer hold up later events. Their own events run when the files arrive.
  */
 
 import { errorDetails } from "../kit/error_details.ts";
@@ -47,12 +46,9 @@ export class AwaitingFiles {
         this.#agent.log("ERR", `agent: ${text}`);
         return false;
       });
-    if (fetched !== undefined) {
-      this.#waiting.set(event, "fetching");
-      this.#awaitFile(event, fetched).catch(reportError);
-    } else if (event.isMissed && this.#holdsMissed) {
-      this.#waiting.set(event, "ready");
-    } else handlers.handle(event);
+    if (fetched === undefined) return handlers.handle(event);
+    this.#waiting.set(event, "fetching");
+    this.#awaitFile(event, fetched).catch(reportError);
   }
 
   /** Returns the events that wait, and leaves them to the next process. */
@@ -62,9 +58,11 @@ export class AwaitingFiles {
     return events;
   }
 
-  get #holdsMissed(): boolean {
-    return this.#waiting.entries()
-      .some(([{ isMissed }, state]) => isMissed && state !== "stalled");
+  /** Passes on all events whose files have arrived, because the agent stops. */
+  stopWaiting(): void {
+    for (const [event, state] of this.#waiting) {
+      if (state === "fetching") this.#update(event, "stalled");
+    }
   }
 
   async #awaitFile(event: UserEvent, fetched: Promise<boolean>): Promise<void> {
@@ -95,8 +93,8 @@ export class AwaitingFiles {
     if (state === "skipped") this.#waiting.delete(event);
     else if (this.#waiting.has(event)) this.#waiting.set(event, state);
     for (const [next, nextState] of this.#waiting) {
+      if (next.name !== event.name || nextState === "stalled") continue;
       if (nextState === "fetching") return;
-      if (nextState === "stalled") continue;
       this.#waiting.delete(next);
       this.#agent.handlers.handle(next);
     }

@@ -25,12 +25,6 @@ export interface UserEvent {
   readonly payload: Uint8Array;
   /** Whether receivers may keep only the newest event of this name. */
   readonly coalesce: boolean;
-  /**
-   * Present if it came in a peer's state, because we had missed the gossip.
-   *
-   * @internal
-   */
-  readonly isMissed?: true;
 }
 
 /**
