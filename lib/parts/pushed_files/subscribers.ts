@@ -18,6 +18,7 @@ interface Subscriber {
   readonly name: string;
   readonly listener: () => void;
   readonly isActive: () => boolean;
+  readonly fileDigest: (() => Promise<string | undefined>) | undefined;
   /** Undefined until the plug-in has reported, and again after each `wake`. */
   outcome?:
     | {
@@ -39,8 +40,9 @@ export class Subscribers {
     name: string,
     listener: () => void,
     isActive: () => boolean = () => true,
+    fileDigest?: Subscriber["fileDigest"],
   ): PushedSubscription {
-    const subscriber: Subscriber = { name, listener, isActive };
+    const subscriber: Subscriber = { name, listener, isActive, fileDigest };
     this.#all.add(subscriber);
     return {
       report: (sha256, problem, hasGoodFile = false, warning) => {
@@ -63,6 +65,10 @@ export class Subscribers {
 
   has(name: string): boolean {
     return this.#of(name).length > 0;
+  }
+
+  fileDigests(name: string): Promise<(string | undefined)[]> {
+    return Promise.all(this.#of(name).map((each) => each.fileDigest?.()));
   }
 
   /** Whether all plug-ins of a config report that their files have their last good content. */

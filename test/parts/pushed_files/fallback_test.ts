@@ -107,3 +107,17 @@ testVirtual(
     }
   },
 );
+
+testVirtual(
+  "a restored member keeps the version that its file has",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a", "b");
+    for (const text of ["one\n", "a\n", "a b\n"]) await fleet.push(text);
+    const b = cluster.at("b");
+    await b.stop("SIGINT");
+    b.disk.remove(`${BODIES}/configs.json`);
+    await b.restart();
+    await cluster.pause(120_000);
+    assert.equal(fleet.fileOf("b"), "a\n");
+  },
+);

@@ -96,8 +96,9 @@ export class NewFileMode {
       `The pushed file is private, but all users can read ${this.#file}`,
       {
         step:
-          "Let only its program and the agent read it, with chown and chmod. " +
-          'If it has no secrets, set "mode": "0644"',
+          "Let only its program and the agent read it, with chown and chmod, " +
+          "and replace any secrets that it has exposed. " +
+          'If the pushed file has no secrets, set "mode": "0644"',
       },
     );
   }
