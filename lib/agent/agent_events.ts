@@ -19,7 +19,6 @@ import type { AgentContext } from "../parts/context.ts";
 import type { QueryEvent, SerfEvent } from "../serf/event.ts";
 import { SERF_METRICS } from "../serf/metrics.ts";
 import { isQuiet } from "../serf/query/member_queries.ts";
-import { AwaitingFiles } from "./awaiting_files.ts";
 import type { AnswererSource, OpenParts } from "./open_parts.ts";
 import { SharedAddresses } from "./shared_addresses.ts";
 import { reportError } from "../platform/mod.ts";
@@ -34,7 +33,6 @@ interface EventReceivers
 }
 
 export class AgentEvents {
-  readonly awaitingFiles: AwaitingFiles;
   readonly #agent: EventReceivers;
   readonly #parts: Pick<OpenParts, "answererFor">;
   /** Counts the queries that are dropped without an answer. */
@@ -50,7 +48,6 @@ export class AgentEvents {
   readonly #responders = new Set<(query: QueryEvent) => boolean>();
 
   constructor(agent: EventReceivers, parts: Pick<OpenParts, "answererFor">) {
-    this.awaitingFiles = new AwaitingFiles(agent);
     this.#agent = agent;
     this.#parts = parts;
     this.#dropped = agent.metrics.of(SERF_METRICS).queriesDropped;
@@ -81,8 +78,9 @@ export class AgentEvents {
       isForPart ? "DEBUG" : "INFO",
       `agent: Received event: ${eventText(event)}`,
     );
-    if (!isForPart) this.awaitingFiles.handle(event);
-    this.#agent.journal.addEvent(event);
+    const { exchange, handlers, journal } = this.#agent;
+    if (!isForPart && !exchange?.interceptEvent(event)) handlers.handle(event);
+    journal.addEvent(event);
     for (const line of this.#addresses.handleEvent(event)) {
       this.#agent.log("WARN", `agent: ${line}`);
     }

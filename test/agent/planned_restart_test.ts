@@ -24,13 +24,12 @@ async function startSite(
 ) {
   const runs = new Map<VirtualMember, string[]>();
   cluster.install("slow", () => cluster.pause(20_000).then(() => 0));
-  cluster.install("note", async ({ env, input }, member) => {
+  cluster.install("note", async ({ env }, member) => {
     const { agent } = member;
     await cluster.pause(runMs);
     // systemd kills the scripts of an agent that has ended.
     if (agent.status !== undefined) return 1;
-    const name = env.SERF_USER_EVENT ?? `${env.SERF_EVENT}`;
-    const event = name === "release" ? input.slice(0, 2) : name;
+    const event = env.SERF_USER_EVENT ?? `${env.SERF_EVENT}`;
     runs.set(member, [...runs.get(member) ?? [], event]);
     return 0;
   });
@@ -417,86 +416,29 @@ for (const [title, edit] of Object.entries(DOUBTFUL_SNAPSHOTS)) {
   );
 }
 
-const FILES = { ...SNAPSHOT, bodies_dir: "/var/lib/serf/bodies" };
-const MISSED = ["v1", "v2", "v3"];
-
-/** While `b` is off, `a` sends three files under one name. The first is the largest. */
-async function missFiles(cluster: VirtualCluster) {
-  const site = await startSite(cluster, FILES);
-  const [a, b] = site.members;
-  await b.stop("SIGINT");
-  for (const [i, text] of MISSED.entries()) {
-    a.disk.writeText("/tmp/file", text.repeat(300_000 / 100 ** i));
-    await a.serf("event", "-file=/tmp/file", "release");
-  }
-  await cluster.pause(20_000);
-  return site;
-}
-
-/**
- * Starts `b` with all files but the first, which it cannot fetch.
- *
- * @returns the path of that download
- */
-async function startWithoutFirst(cluster: VirtualCluster): Promise<string> {
-  const [a, b] = [cluster.at("a"), cluster.at("b")];
-  const [first, ...others] = a.disk.list(FILES.bodies_dir)
-    .sort((one, other) => other.size - one.size)
-    .map(({ name }) => `${FILES.bodies_dir}/${name}`);
-  for (const path of others) b.disk.writeText(path, a.disk.readText(path)!);
-  cluster.system.network.cut([b.machine.ip], [7947]);
-  await b.restart();
-  return `${first}.part`;
-}
-
-for (const isRestarted of [false, true]) {
-  testVirtual(
-    `missed files run in order (planned restart: ${isRestarted})`,
-    async (cluster) => {
-      const { members: [, b], runsOf } = await missFiles(cluster);
-      const heal = cluster.system.network.cut([b.machine.ip], [7947]);
-      if (!isRestarted) heal();
-      await b.restart();
-      if (isRestarted) {
-        await b.stop("SIGSTKFLT");
-        assert.deepEqual(runsOf(b), []);
-        heal();
-        await b.restart();
-      }
-      await cluster.pause(60_000);
-      assert.deepEqual(runsOf(b), MISSED);
-      assert.doesNotMatch(b.log, /Lost event/);
-    },
-  );
-}
-
 testVirtual(
-  "only events of its name wait for a download, and only while it makes progress",
+  "a handler with resume gets missed files in order",
   async (cluster) => {
-    const { members: [a, b], runsOf } = await missFiles(cluster);
-    await a.serf("event", "-coalesce=false", "missed");
-    const partial = await startWithoutFirst(cluster);
-    await a.serf("event", "-coalesce=false", "live");
-    for (let bytes = 1; bytes < 20; bytes++) {
-      b.disk.writeText(partial, "v".repeat(bytes));
-      await cluster.pause(1_000);
+    const { members: [a, b], runsOf } = await startSite(cluster, {
+      ...SNAPSHOT,
+      bodies_dir: "/var/lib/serf/bodies",
+      event_log: "/var/lib/serf/events",
+      event_handlers: [{
+        filter: "user",
+        script: "note",
+        resume: "note",
+      }],
+    });
+    await b.stop("SIGINT");
+    const names = ["v1", "v2", "v3"];
+    for (const [i, name] of names.entries()) {
+      a.disk.writeText("/tmp/file", name.repeat(300_000 / 100 ** i));
+      await a.serf("event", "-file=/tmp/file", name);
     }
-    assert.deepEqual(runsOf(b), ["missed", "live"]);
-    await cluster.pause(7_000);
-    assert.deepEqual(runsOf(b).slice(2), ["v2", "v3"]);
-  },
-);
-
-testVirtual(
-  "a stop runs the events that wait for an earlier file",
-  async (cluster) => {
-    const { members: [, b], runsOf } = await missFiles(cluster);
-    const partial = await startWithoutFirst(cluster);
-    b.agent.signal("SIGINT");
-    for (let bytes = 1; b.agent.status === undefined; bytes++) {
-      b.disk.writeText(partial, "v".repeat(bytes));
-      await cluster.pause(100);
-    }
-    assert.deepEqual(runsOf(b), ["v2", "v3"]);
+    await a.serf("event", "restart");
+    await cluster.pause(20_000);
+    await b.restart();
+    await cluster.pause(60_000);
+    assert.deepEqual(runsOf(b), [...names, "restart"]);
   },
 );
