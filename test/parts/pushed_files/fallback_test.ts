@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { testVirtual } from "../../tools/virtual/cluster.ts";
-import { BODIES, FILE, Fleet, syncWith, USER } from "./fleet.ts";
+import { BODIES, CARRIER, FILE, Fleet, syncWith, USER } from "./fleet.ts";
 
 const VALIDATING = syncWith({
   check: ["validate", "{file}"],
@@ -119,5 +119,42 @@ testVirtual(
     await b.restart();
     await cluster.pause(120_000);
     assert.equal(fleet.fileOf("b"), "a\n");
+  },
+);
+
+testVirtual(
+  "a new member keeps the current version if its public file has it already",
+  async (cluster) => {
+    const key = { encrypt_key: "AAAAAAAAAAAAAAAAAAAAAA==" };
+    const fleet = await Fleet.start(cluster);
+    const [a] = await cluster.start(["a"], { ...USER, ...key });
+    await fleet.push("one\n");
+    a.disk.writeText("/root/secret", "two\n", 0o600);
+    await fleet.config("push", "app", "/root/secret");
+    const [b] = await cluster.start(["b"], { ...CARRIER, ...key });
+    b.disk.writeText(FILE, "two\n");
+    await b.reload(USER);
+    await cluster.pause(120_000);
+    assert.deepEqual(
+      [fleet.fileOf("a"), fleet.fileOf("b")],
+      ["one\n", "two\n"],
+    );
+  },
+);
+
+testVirtual(
+  "a fallback replaces a first file that stays because no reload works",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster);
+    cluster.install("validate", () => 0);
+    cluster.install(
+      "reload",
+      (_, { name }) => fleet.fileOf(name) === "good\n" ? 0 : 1,
+    );
+    await cluster.start(["a"], VALIDATING);
+    for (const text of ["good\n", "bad\n"]) await fleet.push(text);
+    await cluster.start(["new"], VALIDATING);
+    await cluster.pause(120_000);
+    assert.equal(fleet.fileOf("new"), "good\n");
   },
 );
