@@ -67,8 +67,13 @@ export class Subscribers {
     return this.#of(name).length > 0;
   }
 
+  /** A file that is known to have refused content has no digest. */
   fileDigests(name: string): Promise<(string | undefined)[]> {
-    return Promise.all(this.#of(name).map((each) => each.fileDigest?.()));
+    return Promise.all(
+      this.#of(name).map(({ outcome, fileDigest }) =>
+        outcome?.hasGoodFile === false ? undefined : fileDigest?.()
+      ),
+    );
   }
 
   /** Whether all plug-ins of a config report that their files have their last good content. */

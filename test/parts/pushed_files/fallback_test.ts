@@ -158,3 +158,40 @@ testVirtual(
     assert.equal(fleet.fileOf("new"), "good\n");
   },
 );
+
+/** Writes the config to a second file too, after a check that takes 2 s. */
+const TWO_PLUGINS = {
+  ...CARRIER,
+  plugins: [
+    { use: "config-sync", config: "app", file: FILE, verify: ["verify"] },
+    {
+      use: "config-sync",
+      name: "slow",
+      config: "app",
+      file: `${FILE}2`,
+      check: ["slow", "{file}"],
+    },
+  ],
+};
+
+testVirtual(
+  "a restored member keeps its version while one plug-in is still busy",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a");
+    cluster.install("slow", async ({ args: [path = ""], pause }, { disk }) => {
+      await pause(2_000);
+      return disk.readText(path) === "a b\n" ? 1 : 0;
+    });
+    const [b] = await cluster.start(["b"], TWO_PLUGINS);
+    for (const text of ["one\n", "a\n", "a b\n"]) await fleet.push(text);
+    await cluster.pause(10_000);
+    await b.stop("SIGINT");
+    b.disk.remove(`${BODIES}/configs.json`);
+    await b.restart();
+    await cluster.pause(120_000);
+    assert.deepEqual(
+      [fleet.fileOf("b"), b.disk.readText(`${FILE}2`)],
+      ["a\n", "a\n"],
+    );
+  },
+);
