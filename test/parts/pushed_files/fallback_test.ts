@@ -195,3 +195,17 @@ testVirtual(
     );
   },
 );
+
+testVirtual(
+  "a plug-in that refuses all versions takes no other one back",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a");
+    cluster.install("slow", () => 1);
+    for (const text of ["one\n", "a\n"]) await fleet.push(text);
+    const [b] = await cluster.start(["b"], TWO_PLUGINS);
+    await cluster.until("the file", () => fleet.fileOf("b") === "a\n");
+    await cluster.pause(120_000);
+    assert.equal(fleet.fileOf("b"), "a\n");
+    assert.doesNotMatch(b.log, /tries the version/);
+  },
+);
