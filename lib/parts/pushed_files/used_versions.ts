@@ -31,11 +31,8 @@ export class UsedVersions {
     return this.#digests.has(name);
   }
 
-  /** Notes that the plug-ins use a version. Returns whether that is a change. */
-  note({ name, sha256 }: PushedVersion): boolean {
-    const before = this.#digests.get(name);
+  note({ name, sha256 }: PushedVersion): void {
     this.#digests.set(name, shortDigest(sha256));
-    return before !== shortDigest(sha256);
   }
 
   /** The field `used` for the extra entry of a table with these configs. */
