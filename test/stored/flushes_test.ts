@@ -49,6 +49,12 @@ const FLUSHED_LATER: Exceptions = {
   "this plug-in follows the members, not a command": / of a\/pool\//,
 };
 
+/** The other pushes show that the table is flushed before that. */
+const AFTER_INSTALLATION: Exceptions = {
+  "the table is replaced once more, to note the version in use":
+    /^(name of a\/bodies\/configs\.json|\w+ of a\/bodies\/\.?configs\.json\..*)$/,
+};
+
 function lossesOf(trace: DiskTrace, ...lists: Exceptions[]): string[] {
   const patterns = lists.flatMap((list) => Object.values(list));
   return trace.losses().map(({ what, path }) => `${what} of ${path}`).filter((
@@ -143,14 +149,14 @@ Deno.test("the agent and the commands flush what they store", {
   /** Runs a command, in which `~` stands for the member's directory. */
   async function serf(
     line: string,
-    { at = a, stdin = "", code = 0 } = {},
+    { at = a, stdin = "", code = 0, later = {} as Exceptions } = {},
   ): Promise<void> {
     const args = line.split(" ").map((word) => word.replace("~", at.home));
     const result = await run([...trace.through, ...SERF, ...args], {
       env: { SERF_RPC_ADDR: at.rpc },
       stdin,
     });
-    const losses = lossesOf(trace, NEVER_FLUSHED, FLUSHED_LATER);
+    const losses = lossesOf(trace, NEVER_FLUSHED, FLUSHED_LATER, later);
     assert.equal(result.code, code, line + result.stdout + result.stderr);
     assert.deepEqual(losses, [], `after "${line}": ${losses.join(", ")}`);
     await settle();
@@ -195,11 +201,15 @@ Deno.test("the agent and the commands flush what they store", {
   await t.step("pushes, and their rollbacks", async () => {
     await serf("config push app -", { stdin: "bad first", code: 1 });
     assert.ok(!existsSync(app));
-    await serf("config push app -", { stdin: "good 1" });
-    await serf("config push -batch=1 -settle=0s app -", { stdin: "good 2" });
+    const later = AFTER_INSTALLATION;
+    await serf("config push app -", { stdin: "good 1", later });
+    await serf("config push -batch=1 -settle=0s app -", {
+      stdin: "good 2",
+      later,
+    });
     await serf("config push app -", { stdin: "bad", code: 1 });
     assert.equal(Deno.readTextFileSync(app), "good 2");
-    await serf("config rollback app");
+    await serf("config rollback app", { later });
     await serf("config push -wait=false other -", { stdin: "other" });
   });
 

@@ -31,8 +31,11 @@ export class UsedVersions {
     return this.#digests.has(name);
   }
 
-  note({ name, sha256 }: PushedVersion): void {
+  /** Notes that the plug-ins use a version. Returns whether that is a change. */
+  note({ name, sha256 }: PushedVersion): boolean {
+    const before = this.#digests.get(name);
     this.#digests.set(name, shortDigest(sha256));
+    return before !== shortDigest(sha256);
   }
 
   /** The field `used` for the extra entry of a table with these configs. */

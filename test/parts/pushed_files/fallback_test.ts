@@ -209,3 +209,21 @@ testVirtual(
     assert.doesNotMatch(b.log, /tries the version/);
   },
 );
+
+testVirtual(
+  "a member that was off during a refused push still tells which version it uses",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster);
+    await cluster.start(["carrier"], CARRIER);
+    const [a] = await cluster.start(["a"], USER);
+    for (const text of ["old\n", "good\n"]) await fleet.push(text);
+    await cluster.pause(1_000);
+    await a.stop("SIGKILL");
+    await cluster.pause(60_000);
+    await fleet.push("a new\n");
+    await a.restart();
+    await cluster.start(["new"], USER);
+    await cluster.pause(120_000);
+    assert.equal(fleet.fileOf("new"), "good\n");
+  },
+);
