@@ -117,10 +117,15 @@ testCluster(
     await node.agent.succeed("ours", "tags", changes);
     await hasTags(node, '{"a":"2","b":"1","d":"2"}');
     await node.reload(
-      { tags: { a: "3", b: "3", c: "3" } },
+      { tags: { a: "1", b: "3", c: "1" } },
       "agent: Reload keeps what 'serf tags' has changed: set: a, d; deleted: c",
     );
     await hasTags(node, '{"a":"2","b":"3","d":"2"}');
+    await node.reload(
+      { tags: { a: "3", b: "3", c: "1" } },
+      "agent: Edited settings replace what 'serf tags' had changed: a",
+    );
+    await hasTags(node, '{"a":"3","b":"3","d":"2"}');
   },
 );
 
