@@ -22,6 +22,12 @@ export const HTTP_LIMITS = {
    * it, a few hundred clients that read one byte at a time would fill the memory.
    */
   sendingBytesMax: 67_108_864,
+  /** How long an `Idempotency-Key` is remembered after its response has ended, ms. */
+  keyMs: 300_000,
+  /** The maximum number of those keys. Beyond it, the oldest are forgotten. */
+  keysMax: 4_096,
+  /** The maximum number of bytes in the responses that are kept for those keys. */
+  keptBytesMax: 16_777_216,
 };
 
 export type HttpLimits = Readonly<typeof HTTP_LIMITS>;

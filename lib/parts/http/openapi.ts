@@ -12,17 +12,27 @@ import {
   integer,
   type JsonSchema,
   object,
+  oneOf,
+  optional,
   text,
 } from "../../kit/schema.ts";
 
 /** Returns the schema of an error. It allows further fields, such as the report of `/v1/keys`. */
-function problemSchemaOf({ sendsQuery }: Endpoint["spec"]): JsonSchema {
+function problemSchemaOf(
+  { sendsQuery, isSentOnce }: Endpoint["spec"],
+): JsonSchema {
   const { additionalProperties: _, ...schema } = object({
     title: text("The name of the status"),
     status: integer("The status"),
     detail: text("What is wrong, and how to correct it"),
     ...(sendsQuery && {
       sent: flag("Whether the query was sent. If not, no handler has run"),
+    }),
+    ...(isSentOnce && {
+      code: optional(oneOf(
+        ["key_reused", "still_running", "response_dropped"],
+        "Why a request with a known Idempotency-Key does not get the first response",
+      )),
     }),
   }).json;
   return schema;

@@ -26,6 +26,7 @@ export const STATUS_TEXTS: Readonly<Record<number, string>> = {
   413: "Content Too Large",
   415: "Unsupported Media Type",
   421: "Misdirected Request",
+  422: "Unprocessable Content",
   429: "Too Many Requests",
   431: "Request Header Fields Too Large",
   500: "Internal Server Error",
@@ -54,12 +55,12 @@ export class HttpProblem extends Error {
     super(detail, { cause: options.cause });
   }
 
-  /** @param fields what the endpoint adds to all its problem documents */
+  /** @param fields what the endpoint adds to all its problem documents, unless `more` has it */
   toResponse(fields: Readonly<Record<string, unknown>> = {}): HttpResponse {
     const { status, message: detail, options } = this;
     const title = STATUS_TEXTS[status] ?? "Error";
     return json(
-      { title, status, detail, ...options.more, ...fields },
+      { title, status, detail, ...fields, ...options.more },
       {
         status,
         headers: {

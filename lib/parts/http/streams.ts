@@ -14,7 +14,12 @@
 
 import { utf8Bytes } from "../../kit/bytes.ts";
 import type { LongLivedCall } from "./endpoint.ts";
-import type { BodySegments, ByteStream, HttpResponse } from "./message.ts";
+import type {
+  BodySegments,
+  ByteStream,
+  HttpRequest,
+  HttpResponse,
+} from "./message.ts";
 
 export interface StreamRecord {
   readonly event: string;
@@ -64,8 +69,7 @@ export function streamOf(
   source: RecordSource,
   onEnd: () => void = () => {},
 ): HttpResponse & { readonly body: ByteStream } {
-  const isNdjson = call.request.headers.get("accept")?.includes(NDJSON) ??
-    false;
+  const isNdjson = wantsNdjson(call.request);
   let release: () => void;
   try {
     release = call.reserveStream((reason) => stream.end(reason));
@@ -90,6 +94,10 @@ export function streamOf(
     },
     body: stream,
   };
+}
+
+export function wantsNdjson({ headers }: HttpRequest): boolean {
+  return headers.get("accept")?.includes(NDJSON) ?? false;
 }
 
 class RecordStream implements ByteStream {
