@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { runCheck } from "../../../lib/parts/checks/run.ts";
+import { printableOutput, runCheck } from "../../../lib/parts/checks/run.ts";
 import type { CheckResult } from "../../../lib/parts/checks/check.ts";
 import { readCheck } from "../../../lib/parts/checks/entry.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
@@ -106,6 +106,34 @@ const ANSWERS: Readonly<
   ],
 };
 
+Deno.test({
+  name: "a long output keeps its beginning and its end, and marks the cut",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    const outputOf = async (zeros: number) =>
+      (await run({ exec: `printf 'first %0${zeros}d last' 0; exit 2` })).output;
+    assert.match(await outputOf(4_085), /^first 0{4085} last$/);
+    for (const zeros of [4_086, 6_000, 13_000]) {
+      const output = await outputOf(zeros);
+      assert.match(
+        output,
+        /^first 0{2000,}\n\[\.{3} cut \.{3}\]\n0{2000,} last$/,
+      );
+      assert.ok(output.length <= 4_096);
+    }
+    assert.match(await outputOf(2_000_000), /^\[\.{3} cut \.{3}\] 0.*0 last$/s);
+  },
+});
+
+Deno.test("a cut divides no character, also in an output that grows when it is escaped", () => {
+  for (const text of ["😀".repeat(5_000), `a${"😀".repeat(5_000)}a`]) {
+    assert.ok(printableOutput(text).isWellFormed());
+  }
+  const output = printableOutput(`first${"\x01".repeat(9_000)}last`);
+  assert.match(output, /^first[^\n]+\n\[\.{3} cut \.{3}\]\n[^\n]+last$/);
+  assert.ok(output.length <= 4_096);
+});
+
 Deno.test("an HTTP check judges the answer", async () => {
   for (const [level, answers] of Object.entries(ANSWERS)) {
     for (const [output, parts, options] of answers) {
@@ -187,7 +215,7 @@ Deno.test({
     const list = ["printf", "%s|", "a b", "$HOME", "'"];
     assert.equal((await run({ exec: list })).output, "a b|$HOME|'|");
     const long = await run({ exec: "printf 'ab%08190dc' 0" });
-    assert.match(long.output, /^b0[^c]{4094}$/);
+    assert.match(long.output, /^ab0+\n.* cut .*\n0+c$/);
     // With many mounts, check_disk prints more than is shown, and its verdict first.
     for (const word of ["DISK WARNING", "\\033[33mWARNING"]) {
       const exec = `printf '${word} %020000d' 0; exit 1`;
