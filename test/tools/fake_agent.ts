@@ -24,7 +24,11 @@ import {
 } from "../../lib/agent/request_handlers.ts";
 import { forceLeaveAll } from "../../lib/agent/forced_leaves.ts";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
-import type { RpcAccess, RpcTarget } from "../../lib/rpc/port/rpc_handlers.ts";
+import type {
+  RequestContext,
+  RpcAccess,
+  RpcTarget,
+} from "../../lib/rpc/port/rpc_handlers.ts";
 import { decodeBody } from "../../lib/rpc/request.ts";
 import { type PartRpcHandlers, PARTS } from "../../lib/parts/list.ts";
 import type { Part } from "../../lib/parts/part.ts";
@@ -154,15 +158,19 @@ function fakeAnswers(agent: FakeTarget): AgentRpcHandlers {
     Object.create(agent),
     Object.getOwnPropertyDescriptors(own),
   );
+  const roles = (_: unknown, { permissions }: RequestContext) =>
+    rolesOf({
+      node: { isSynced: true },
+      views: agent.views,
+      services: { plugins },
+    }, permissions);
   return {
     ...idlePartRpcHandlers(),
     ...requestHandlersOf(failingIfMissing<AnsweringAgent>(whole)),
     ...pluginAnswersOf(plugins, own),
     why: ({ node, all }) => agent.why(node, all),
-    roles: (_, { permissions }) =>
-      rolesOf({ views: agent.views, services: { plugins } }, permissions),
-    examinedRoles: (_, { permissions }) =>
-      rolesOf({ views: agent.views, services: { plugins } }, permissions),
+    roles,
+    examinedRoles: roles,
     memberChecks: () => Promise.resolve({ checks: [], complete: true }),
     doctor: ({ all }) => agent.doctor(all),
     forceLeave: ({ node, prune }) => agent.forceLeave(node, prune),

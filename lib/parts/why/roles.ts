@@ -64,14 +64,26 @@ const DOUBTS: Readonly<Record<string, string>> = {
   alone: "This agent hears no other member, and may be cut off",
 };
 
+export const ALONE_TEXT =
+  "This agent is alone: it has met no other member since its start";
+
+/** An agent that has met no member lists those of its previous run as failed, although they may run. */
+export function hasFailedMember(roles: readonly RoleSummary[]): boolean {
+  return roles.some(({ members }) =>
+    members.some(({ state }) => state === "failed")
+  );
+}
+
 /**
  * @param published a view of all members
  * @param damped the members whose critical checks all pass again, if they were asked
+ * @param hasMetCluster whether the agent has met another member since its start
  */
 export function rolesReport(
   published: Published,
   statuses: readonly RpcPlugin[],
   damped: readonly string[] = [],
+  hasMetCluster = true,
 ): RolesReport {
   const down = statuses.flatMap(({ servers }) => lastingDown(servers?.down));
   const roles = rolesIn(published, down.map(({ member }) => member), damped)
@@ -86,7 +98,8 @@ export function rolesReport(
       ...(cause && { caused_by_role: cause.role }),
     };
   });
-  const doubt = DOUBTS[published.held?.by ?? ""];
+  const doubt = DOUBTS[published.held?.by ?? ""] ??
+    (!hasMetCluster && hasFailedMember(roles) ? ALONE_TEXT : undefined);
   const findings = [
     ...roles.map((role) => ({ level: role.level, text: roleText(role) })),
     ...plugins.map(({ name, level, text }) => (

@@ -68,6 +68,59 @@ Deno.test("serf why gives a restored member the status that serf members shows",
   assert.match(stdout, /b is listed as failed since/);
 });
 
+for (const hasLeft of [true, false]) {
+  Deno.test(`a restarted agent that is alone gives no verdict on others (it had left: ${hasLeft})`, async () => {
+    using folder = tempFolder();
+    // The DNS port has a view, whose servers are stored beside the snapshot.
+    const settings = {
+      snapshotPath: folder.at("snap"),
+      dnsAddr: "127.0.0.1:0",
+    };
+    const web = { tags: new Map([["role", "web"], ["port", "80"]]) };
+    const roles = async ({ agent }: TestAgent) =>
+      await agent.rpcHandlers.roles(undefined, {
+        permissions: ALL_PERMISSIONS,
+        pendingQuery: () => undefined,
+        openQuery: () => {},
+      });
+    {
+      await using b = await TestAgent.start("b", web);
+      await using a = await TestAgent.start("a", settings);
+      assert.equal((await roles(a)).doubt, undefined);
+      await a.agent.join([b.gossipAddress], false);
+      await until(
+        "b is stored",
+        async () =>
+          (await Deno.readTextFile(folder.at("snap.servers")).catch(() => ""))
+            .includes('"b"'),
+      );
+      if (hasLeft) await a.agent.leaveCluster();
+    }
+    await using a = await TestAgent.start("a", settings);
+    await until(
+      "b counts as failed",
+      async () =>
+        (await roles(a)).roles.some(({ role }) => role === "web") &&
+        (hasLeft || a.agent.members().length === 2),
+    );
+    const { level, text, doubt } = await roles(a);
+    assert.match(
+      text,
+      hasLeft ? /^This agent is alone/ : /^This agent has not met/,
+    );
+    assert.deepEqual([level, doubt], ["fail", text]);
+    const { stdout, code } = await serf(["doctor"], { agent: a });
+    assert.match(stdout, /FAIL +members +This agent is alone.*`serf join /s);
+    assert.doesNotMatch(stdout, /\bb (has|is)|Repair/);
+    assert.equal(code, 2);
+
+    await using c = await TestAgent.start("c");
+    await serf(["join", c.gossipAddress], { agent: a });
+    await until("the doubt ends", async () => !(await roles(a)).doubt);
+    assert.doesNotMatch((await serf(["doctor"], { agent: a })).stdout, /alone/);
+  });
+}
+
 for (const dnsAddr of ["", "127.0.0.1:0"]) {
   const hasList = dnsAddr !== "";
   Deno.test(`serf why speaks of server lists only if the agent has one (DNS: ${hasList})`, async () => {
@@ -159,4 +212,21 @@ Deno.test("doctor tells a damped check from a failing one, and a deploy ends the
   await doctorSays(/FAIL .*web is drained after a failed deploy/);
   await serf(["drain"], { agent: web });
   await doctorSays(/NOTE .*web is drained Nothing to do/);
+});
+
+Deno.test("the command that doctor advises shows all lines of three long outputs", async () => {
+  const names = ["x", "y", "z"];
+  const checks = names.map((name) => rawCheck({ name, ttl: "1h" }));
+  await using a = await TestAgent.start("a", { checks });
+  const output = `first\n${"a line\n".repeat(430)}last`;
+  for (const name of names) {
+    await serf(["check", "warn", name, output], { agent: a });
+  }
+  const doctor = await serf(["doctor"], { agent: a });
+  const [, command = ""] = /`serf (check [^`]+)`/.exec(doctor.stdout) ?? [];
+  const { stdout } = await serf(command.split(" "), { agent: a });
+  assert.deepEqual(
+    JSON.parse(stdout).checks.map((each: { output: string }) => each.output),
+    names.map(() => output),
+  );
 });
