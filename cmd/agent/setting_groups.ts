@@ -32,7 +32,13 @@ export const GROUP_KEYS: Readonly<Record<string, readonly string[]>> = {
     ...["event_handlers", "replay_on_join", "event_log", "event_log_mib"],
     ...["bodies_dir", "bodies_port"],
   ],
-  "Checks and traffic": ["checks", "plugins", "allow_drain", "views"],
+  "Checks and traffic": [
+    "checks",
+    "plugins",
+    "allow_drain",
+    "catch_up",
+    "views",
+  ],
   "Logs and metrics": [
     ...["log_level", "log_json", "enable_syslog", "syslog_facility"],
     ...["statsd_addr", "statsite_addr"],

@@ -172,6 +172,16 @@ export class OpenParts {
     return part?.initialTags?.(settings, notes) ?? (() => new Map());
   }
 
+  /** See `Part.holdAtStart`. */
+  holdAtStart(
+    settings: PlainSettings,
+    notes: RestartNotes | undefined,
+  ): string | undefined {
+    const reason = PART_NAMES.filter((name) => isOn(name, settings))
+      .map((name) => declarationOf(name).holdAtStart).find(Boolean);
+    return reason && notes ? notes.hold as string | undefined : reason;
+  }
+
   /** See `OpenPart.restartNote`. */
   get restartNotes(): RestartNotes {
     return Object.fromEntries(
@@ -312,7 +322,9 @@ export class OpenParts {
           problems.push(await reopen(slot, next, losesTokens));
         }
         for (const slot of this.#slots.values()) {
-          if (slot.hasMissedReload) problems.push(await catchUp(slot, next));
+          if (slot.hasMissedReload) {
+            problems.push(await finishReload(slot, next));
+          }
         }
         return problems.filter((problem) => problem !== undefined);
       });
@@ -400,7 +412,7 @@ async function reopen(
  *
  * @returns an error message; `undefined` on success
  */
-async function catchUp(
+async function finishReload(
   slot: Slot,
   next: PlainSettings,
 ): Promise<string | undefined> {

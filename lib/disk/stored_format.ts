@@ -86,6 +86,7 @@ export async function setAside(path: string): Promise<string> {
  * @param warn gets a sentence about a file that was set aside
  * @param options.mayWait whether the caller tries again after an error that may pass. The file then
  *   stays, and the error is thrown
+ * @param options.consequence the end of the warning, if the members cannot restore the contents
  * @returns `undefined` if there is no file, or none that can be read
  * @throws {Error} the system's error if it can neither be read nor set aside
  */
@@ -93,7 +94,10 @@ export async function readReplicated<T>(
   path: string,
   decode: (text: string) => T | undefined,
   warn: (text: string) => void,
-  { mayWait = false }: { readonly mayWait?: boolean } = {},
+  {
+    mayWait = false,
+    consequence = "Its contents will be restored from other members",
+  }: { readonly mayWait?: boolean; readonly consequence?: string } = {},
 ): Promise<T | undefined> {
   let reason: string;
   try {
@@ -111,8 +115,7 @@ export async function readReplicated<T>(
   }
   const aside = await setAside(path);
   warn(
-    `${reason}. It was renamed to ${aside}, and a new one begins. ` +
-      "Its contents will be restored from other members",
+    `${reason}. It was renamed to ${aside}, and a new one begins. ${consequence}`,
   );
   return undefined;
 }

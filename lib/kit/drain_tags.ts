@@ -32,3 +32,18 @@ export function failedRolloutIn(reason = ""): string | undefined {
     reason,
   )?.[1];
 }
+
+/** The drain reason of a member with `catch_up`, until it knows whether it has missed a rollout. */
+export const COMPARING_REASON = "starting, compares releases";
+
+const BEHIND = "behind on rollout ";
+
+/** The drain reason of a member that has missed a rollout. */
+export function behindReason(name: string): string {
+  return BEHIND + name;
+}
+
+/** Whether a drain has one of the two reasons above. */
+export function isCatchUpReason(reason = ""): boolean {
+  return reason === COMPARING_REASON || reason.startsWith(BEHIND);
+}

@@ -59,10 +59,15 @@ export function unfinishedRollout(
   return current?.hasBegun ? current.name : failed;
 }
 
-/** Why rollouts keep the member drained; `undefined` if they do not. */
+/**
+ * Why rollouts keep the member drained; `undefined` if they do not.
+ *
+ * @param hold see `OwnDrain.hold`
+ */
 export function rolloutReason(
   { current, failed }: RolloutDrain,
+  hold?: string,
 ): string | undefined {
-  if (current !== undefined) return `rollout ${current.name}`;
-  return failed === undefined ? undefined : failedRolloutReason(failed);
+  if (current !== undefined) return hold ?? `rollout ${current.name}`;
+  return failed === undefined ? hold : failedRolloutReason(failed);
 }

@@ -32,6 +32,7 @@ const REPORT = openObject({
   isByOperator: flag("Whether an operator has drained the member"),
   rollout: optional(text("The name of a rollout that drains it now")),
   failedRollout: optional(text("The name of a rollout that left it drained")),
+  hold: optional(text("Why it stays drained until it has caught up")),
   warning: optional(text("Why a restart of the agent may change the drain")),
   storage: optional(text(
     "`none` if the agent can store no drain, and `failed` if it could not store this one",
@@ -65,12 +66,14 @@ export function drainReportOf(
 ): DrainReport {
   const rollout = section.get("rollout");
   const failedRollout = section.get("failed_rollout");
+  const hold = section.get("hold");
   const warning = section.get("warning");
   const storage = section.get("storage");
   return {
     isByOperator: section.has("operator"),
     ...(rollout !== undefined && { rollout }),
     ...(failedRollout !== undefined && { failedRollout }),
+    ...(hold !== undefined && { hold }),
     ...(warning !== undefined && { warning }),
     ...(storage !== undefined && { storage }),
   };

@@ -81,6 +81,7 @@ const SETTINGS: Readonly<Record<string, Values>> = {
   "dns.notify": [["ns1"], ["10.0.0.1:99999"]],
   start_join: NO_SEED,
   retry_join: NO_SEED,
+  catch_up: [[""], ["query:deploy"], ["deploy"]],
   retry_interval: ["10ms"],
   // Without a limit, as with 0.
   event_handlers: [

@@ -19,6 +19,7 @@ export const OPERATOR: Settings = { tags: {}, event_handlers: [] };
 
 interface Listed {
   readonly name: string;
+  readonly status: string;
   readonly service: { readonly drain: boolean };
 }
 
@@ -41,6 +42,8 @@ export class Fleet {
   drained: string[] = [];
   /** For each run of a handler, what the load balancer had drained when it began. */
   readonly drainedAtDeploys: string[][] = [];
+  /** Gets the members to which the load balancer sends requests, after each change. */
+  onBalance: (serving: readonly string[]) => void = () => {};
 
   private constructor(readonly cluster: VirtualCluster) {
     cluster.install("deploy", async ({ input, pause }, { name }) => {
@@ -58,6 +61,12 @@ export class Fleet {
       const members: Listed[] = JSON.parse(input).members;
       this.drained = members.filter(({ service }) => service.drain)
         .map(({ name }) => name);
+      this.onBalance(
+        members.filter(({ status, service }) =>
+          status === "alive" && !service.drain
+        )
+          .map(({ name }) => name),
+      );
       return 0;
     });
   }

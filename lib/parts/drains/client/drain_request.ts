@@ -134,7 +134,8 @@ export async function setDrain(
   }
   const isUnhealthy = critical.length > 0;
   if (isUnhealthy) warnings.push(criticalWarning(node, critical));
-  const isHeldByRollout = !isDraining && report?.rollout !== undefined;
+  const isHeldByRollout = !isDraining &&
+    (report?.rollout ?? report?.hold) !== undefined;
   const { storage, warning = "" } = report ?? {};
   return {
     node,

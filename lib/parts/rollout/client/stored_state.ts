@@ -10,6 +10,7 @@ import {
   type RolloutPlan,
   type RolloutRequest,
 } from "../messages.ts";
+import { behindLines } from "./catching_up.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import {
   type MemberReport,
@@ -64,7 +65,10 @@ export async function findRollout(
     .sort(byTime).at(-1);
   if (newest?.plan === undefined) {
     const what = name === "" ? "a rollout" : `a rollout of ${name}`;
-    throw new OperationError(`No member remembers ${what}`);
+    throw new OperationError(
+      `No member remembers ${what}`,
+      ...behindLines(answers),
+    );
   }
   return { id: newest.id, plan: newest.plan, begunMs: newest.begunMs, answers };
 }
@@ -101,6 +105,10 @@ export async function readRollout(
     const answer = answers.get(node);
     if (answer === undefined) return notedReport(notes.get(node));
     const text = "was away when the rollout began, or has restarted since";
+    if (answer.id === id && answer.state !== "unknown") return answer;
+    if (answer.settled?.includes(id)) {
+      return { state: "ok", text: "is up to date" };
+    }
     return answer.id === id ? answer : { state: "unknown", text };
   };
   const members = new Map(selected.map((node) => [node, reportOf(node)]));
