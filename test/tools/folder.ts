@@ -1,6 +1,7 @@
 /** A directory for one test, which goes away with it. */
 
 import { dirname, join } from "node:path";
+import { untilTrue } from "./until.ts";
 
 export interface Folder extends Disposable {
   /** With links resolved, as the program reports it. On macOS, `/tmp` and `/var` are links. */
@@ -41,4 +42,12 @@ export function tempFolder(
   };
   for (const [name, text] of Object.entries(files)) folder.write(name, text);
   return folder;
+}
+
+/** Removes a directory in which an agent, or a program that it has started, may still write a file. */
+export function removeBusyFolder(path: string): Promise<void> {
+  return untilTrue(`${path} is removed`, async () => {
+    await Deno.remove(path, { recursive: true });
+    return true;
+  });
 }

@@ -12,6 +12,7 @@ import { dirname } from "node:path";
 import { SerfProcess } from "../process.ts";
 import { lacks, type ProgramName } from "../programs.ts";
 import { ROOT } from "../run.ts";
+import { removeBusyFolder } from "../folder.ts";
 import { untilTrue } from "../until.ts";
 import { untangled, wholeLines } from "./console_text.ts";
 import { type FreeAddress, PortSource } from "./ports.ts";
@@ -401,10 +402,7 @@ export class Cluster implements AsyncDisposable {
     const directory = this.#directory;
     if (directory === undefined) return;
     // A handler script outlives its agent, and may still write a file there.
-    await untilTrue(`${directory} is removed`, async () => {
-      await Deno.remove(directory, { recursive: true });
-      return true;
-    });
+    await removeBusyFolder(directory);
   }
 }
 

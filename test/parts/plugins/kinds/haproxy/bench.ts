@@ -1,6 +1,7 @@
 /** A real HAProxy on loopback, with web servers behind it. */
 
 import { querySocket } from "../../../../../lib/parts/plugins/programs/query_socket.ts";
+import { removeBusyFolder } from "../../../../tools/folder.ts";
 import { until } from "../../../../tools/until.ts";
 import { get, PATH, WebServers } from "../../web_servers.ts";
 import { endProcess } from "../../../../tools/process_tree.ts";
@@ -156,7 +157,7 @@ ${backend.map((line) => `    ${line}\n`).join("")}`,
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
     await this.#web[Symbol.asyncDispose]();
-    Deno.removeSync(this.folder, { recursive: true });
+    await removeBusyFolder(this.folder);
   }
 }
 

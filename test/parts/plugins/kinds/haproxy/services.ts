@@ -13,6 +13,7 @@ import type { ViewMember } from "../../../../../lib/views/member.ts";
 import { PortSource } from "../../../../tools/e2e/ports.ts";
 import { viewMember } from "../../../../tools/fake_agent.ts";
 import { endProcess } from "../../../../tools/process_tree.ts";
+import { removeBusyFolder } from "../../../../tools/folder.ts";
 import { untilTrue } from "../../../../tools/until.ts";
 import { PATH } from "../../web_servers.ts";
 
@@ -149,7 +150,7 @@ export class Services implements AsyncDisposable {
     for (const listener of this.#listeners) listener.close();
     await Promise.all(this.#conversations);
     this.#ports[Symbol.dispose]();
-    Deno.removeSync(this.#folder, { recursive: true });
+    await removeBusyFolder(this.#folder);
   }
 }
 

@@ -1,6 +1,7 @@
 /** A real nginx on loopback, with web servers behind it. */
 
 import { run } from "../../../../tools/run.ts";
+import { removeBusyFolder } from "../../../../tools/folder.ts";
 import { until, untilTrue } from "../../../../tools/until.ts";
 import { get, PATH, WebServers } from "../../web_servers.ts";
 import { endProcess } from "../../../../tools/process_tree.ts";
@@ -122,6 +123,6 @@ ${folders}${more}    upstream web {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
     await this.#web[Symbol.asyncDispose]();
-    Deno.removeSync(this.folder, { recursive: true });
+    await removeBusyFolder(this.folder);
   }
 }
