@@ -380,3 +380,22 @@ testVirtual(
     assert.equal(await site.reasonOf("n2"), undefined);
   },
 );
+
+testVirtual(
+  "a stored file of format 1 is read, and a damaged one is set aside",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    const [id] = /(?<=Rollout )\w+/.exec(await site.status()) ?? [];
+    const [n0, n1] = [cluster.at("n0"), cluster.at("n1")];
+    n0.disk.writeText(
+      `${SNAPSHOT}.rollouts`,
+      `{"node":"n0","rollouts":[{"name":"deploy","settled":["${id}"]}],"format":1,"serf":"0.4.0"}\n`,
+    );
+    n1.disk.writeText(`${SNAPSHOT}.rollouts`, '{"node":"n1","roll');
+    await n0.restart();
+    await n1.restart();
+    assert.equal(await site.releasesOf("n0"), "v1");
+    assert.equal(await site.releasesOf("n1"), "v1 v1");
+    assert.match(n1.log, /snapshot\.rollouts is damaged.*runs again/);
+  },
+);

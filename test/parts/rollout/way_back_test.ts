@@ -289,3 +289,16 @@ for (const [verb, args] of Object.entries(WAYS_BACK)) {
     },
   );
 }
+
+testVirtual(
+  "only a release that has failed gets the advice to go back, and no job",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, servers(2));
+    fleet.broken.add("n0");
+    assert.doesNotMatch(
+      (await fleet.rollout("n1", "deploy")).stdout,
+      /go back/,
+    );
+    assert.match((await fleet.rollout("n1", "deploy", "v2")).stdout, /go back/);
+  },
+);
