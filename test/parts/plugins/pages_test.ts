@@ -63,7 +63,7 @@ Deno.test("docs/reference/templates.md is right about groups, and about comparin
   await plugin.inStep();
   assert.equal(
     await Deno.readTextFile(`${folder}/out`),
-    "\nbackend web\n  server a 10.0.0.1:80\nfalse true true true",
+    "\nbackend web\n  balance roundrobin\n  server a 10.0.0.1:80\nfalse true true true",
   );
 });
 

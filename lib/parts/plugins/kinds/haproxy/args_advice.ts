@@ -41,6 +41,9 @@ export function argumentAdvice(
   { serverArgs, keywords, optional = [], lines }: ArgumentChange,
   isInstalled: boolean,
 ): string {
+  if (keywords.includes("from")) {
+    return 'Replace "from" in these lines by the arguments that it stands for, and reload HAProxy';
+  }
   const shared = sharedArguments(lines);
   const added = [...keywords, ...optional].flatMap((each) =>
     shared.get(each) ?? []

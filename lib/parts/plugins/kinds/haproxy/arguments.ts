@@ -151,6 +151,8 @@ export function obstacleToAdding(
   if (hasExternalCheck && hasFlag(args, "check")) {
     return 'the backend has "option external-check"';
   }
+  // We do not know the arguments that it stands for, so we cannot repeat them.
+  if (args[0] === "from") return '"default-server" has "from"';
   return runtimeArguments(args).length > WORDS_MAX
     ? "its arguments are too many for one command"
     : undefined;

@@ -55,7 +55,7 @@ export interface Conditional {
   doubt: string | undefined;
 }
 
-/** The keywords that begin a section, up to HAProxy 3.4. */
+/** The keywords that begin a section, up to HAProxy 3.6-dev2. */
 const SECTIONS = new Set([
   "global",
   "defaults",
@@ -77,6 +77,9 @@ const SECTIONS = new Set([
   "traces",
   "acme",
   "healthcheck",
+  "loggers",
+  "http-hardening",
+  "namespace_list",
 ]);
 
 /** The default if HAProxy has not been queried. */

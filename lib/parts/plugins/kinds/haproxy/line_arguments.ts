@@ -7,8 +7,9 @@
  * Members fail without a needed argument. They serve without tuning, and get their own arguments
  * from their names and tags.
  *
- * An unknown argument counts as needed. But it is copied only if the lines also change the protocol,
- * because root's script may refuse it, and plain members most likely work without it.
+ * Every other argument counts as needed. But it is copied only if the lines also change the protocol,
+ * because root's script may refuse it. Plain members most likely work without one that we know. An
+ * unknown one may decide anything, so it stops an installation in which members would lack it.
  *
  * Source: HAProxy's configuration.txt, 5.2.
  */
@@ -17,7 +18,7 @@ import { hasFlag } from "./arguments.ts";
 
 /** The arguments without a value. */
 const FLAGS =
-  /^(no-.*|force-.*|send-proxy.*|.*sni-auto|agent-check|allow-0rtt|backup|check|check-(reuse-pool|send-proxy|ssl|via-socks4)|(dis|en)abled|(non-)?stick|renegotiate|ssl|ssl-reuse|strict-maxconn|tfo|tls-tickets)$/;
+  /^(no-.*|force-.*|send-proxy.*|.*sni-auto|agent-check|allow-0rtt|backup|check|check-(reuse-pool|send-proxy|ssl|via-socks4)|(dis|en)abled|(non-)?stick|pha|renegotiate|ssl|ssl-reuse|strict-maxconn|tfo|tls-tickets)$/;
 /** Members get these from their names, tags and addresses. */
 const OWN =
   /^((no-)?backup|no-check|cookie|(dis|en)abled|guid|id|init-addr|resolve.*|weight)$/;
@@ -37,6 +38,9 @@ const NEVER_COPIED =
   /^(agent-.*|interface|log-proto|max-reuse|non-stick|on-marked-down|pool-(low|max)-conn|source|tcp-ut|track|usesrc)$/;
 /** Like tuning, these may suit only one machine, unless a second line has them too. */
 const OF_ONE_MACHINE = /^(addr|check-sni|redir|sni|verifyhost)$/;
+/** The remaining arguments that we know. Most are details of TLS and of the PROXY protocol. */
+const OTHER =
+  /^(ciphers|ciphersuites|(client-)?sigalgs|crl-file|curves|npn|proxy-v2-options|socks4|ssl-m(ax|in)-ver|ws)$/;
 /** Matches an argument that `server_args` can have without quotes. */
 const PLAIN = /^[\w-]+( [^\s"'\\#;$]+)?$/;
 
@@ -48,7 +52,9 @@ export function argumentsIn(words: readonly string[]): Arguments {
   const found = new Map<string, string>();
   for (let i = 0; i < words.length; i++) {
     const keyword = words[i] as string;
-    const text = FLAGS.test(keyword) ? keyword : `${keyword} ${words[++i]}`;
+    const text = FLAGS.test(keyword)
+      ? keyword
+      : `${keyword} ${words[++i] ?? ""}`.trimEnd();
     if (!OWN.test(keyword)) found.set(keyword, text);
   }
   return found;
@@ -58,6 +64,14 @@ export function argumentsIn(words: readonly string[]): Arguments {
 export function isNeeded(keyword: string): boolean {
   return keyword !== "check" && !TUNING.test(keyword) &&
     !NEVER_COPIED.test(keyword);
+}
+
+/** Whether we cannot tell what a server loses with this argument. */
+export function isUnknown(keyword: string): boolean {
+  return isNeeded(keyword) &&
+    ![FLAGS, PROTOCOL, OF_ONE_MACHINE, OTHER].some((each) =>
+      each.test(keyword)
+    );
 }
 
 /** Whether requests fail, or go to a backup, if a server has or lacks this argument by mistake. */
@@ -74,7 +88,8 @@ export function isChecked(words: readonly string[]): boolean {
 export function sharedArguments(lines: readonly Arguments[]): Arguments {
   return new Map(
     [...lines[0] ?? []].filter(([keyword, text]) =>
-      PLAIN.test(text) && !NEVER_COPIED.test(keyword) &&
+      // HAProxy takes `from` only directly after the address, where our lines have their id.
+      PLAIN.test(text) && !NEVER_COPIED.test(keyword) && keyword !== "from" &&
       lines.every((args) => args.get(keyword) === text)
     ),
   );

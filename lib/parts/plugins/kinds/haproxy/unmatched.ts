@@ -5,7 +5,8 @@
  *
  * An unmatched line may be another machine, or a member by another address, such as `localhost`.
  * Only the user knows, so such a line stops no installation. There is one exception: while no member is
- * known, as in the build of an image, a protocol that all active lines have counts as that of the members.
+ * known, as in the build of an image, a protocol or an unknown argument that all active lines have
+ * counts as that of the members.
  */
 
 import { formatEndpoint, parseIp } from "../../../../kit/address.ts";
@@ -27,6 +28,7 @@ import {
 import {
   argumentsIn,
   isNeeded,
+  isUnknown,
   keywordList,
   keywordsOf,
 } from "./line_arguments.ts";
@@ -160,7 +162,10 @@ function uncopiedFindings(
   const active = others.filter(({ isOff, isBackup }) => !isOff && !isBackup);
   const stops = servers.length === 0 && active.length > 0 &&
     keywords.some((keyword) =>
-      active.every(({ listed }) => differsInProtocol(keyword, words, listed))
+      active.every(({ listed, args }) =>
+        differsInProtocol(keyword, words, listed) ||
+        isUnknown(keyword) && args.has(keyword)
+      )
     );
   const names = shortList(losing.map(({ name }) => name));
   const change = { serverArgs, keywords, lines: [...lines, ...memberLines] };
