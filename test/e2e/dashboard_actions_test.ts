@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { lacksPackages } from "../tools/fetched.ts";
-import { openBrowser, PLAYWRIGHT } from "../tools/browser.ts";
+import { confirmAction, openBrowser, PLAYWRIGHT } from "../tools/browser.ts";
 import { type Agent, runCli, testCluster } from "../tools/e2e/harness.ts";
 
 /** A machine may be busy; a page waits for what it should show. */
@@ -90,7 +90,8 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     troubles.push("markup was run");
     dialog.dismiss();
   });
-  const panel = page.locator(".actions");
+  const panel = page.locator("tr.why");
+  const offers = page.locator(".actions > button");
   const dialog = page.getByRole("dialog");
   const button = (name: string) => panel.getByRole("button", { name });
   const press = (name: string) =>
@@ -112,8 +113,8 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
   };
   const lacksRight = async (label: string, right: string) => {
     await panel.getByText(`Needs the scope ${right}.`).waitFor();
-    assert.equal(await panel.locator("> button").innerText(), label);
-    assert.equal(await panel.locator("> button:disabled").count(), 1);
+    assert.equal(await offers.innerText(), label);
+    assert.equal(await offers.isDisabled(), true);
   };
   const tagOf = async (agent: Agent, tag = "drain") =>
     (await agent.members()).get(agent.name)?.Tags[tag];
@@ -169,12 +170,19 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
       })}`;
     await page.goto("about:blank");
     await page.goto(address(tokens.get("drainer")));
-    await panel.locator("> button:enabled").waitFor();
+    await page.locator(".actions > button:enabled").waitFor();
     assert.match(page.url(), /#member=[^&]+$/);
     // Only the fragment changes, so the page is not loaded again.
     await page.goto(address(tokens.get("local")));
     await lacksRight("Drain…", "query:serf-drain");
     assert.match(page.url(), /#member=[^&]+$/);
+    await page.goto(address("typo"));
+    await page.locator("#notices").getByText("The token is not known")
+      .waitFor();
+    assert.doesNotMatch(await panel.innerText(), /revoked/);
+    assert.match(await panel.innerText(), /Checks[^]*Use token/);
+    await useToken("local");
+    await page.locator("#notices p").waitFor({ state: "detached" });
     // As after a restart of the agent, whose credentials end with it.
     const loseToken = () =>
       page.evaluate(`sessionStorage.setItem("serf-token", "unknown")`);
@@ -202,8 +210,9 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
   });
   await step("the keyboard drains a member, with a reason", async () => {
     await page.keyboard.press("Enter");
+    await dialog.getByLabel("Drain anyway").waitFor();
     await dialog.getByLabel("Reason").fill("x".repeat(101));
-    await page.keyboard.press("Enter");
+    for (const key of ["Tab", "Space", "Enter"]) await page.keyboard.press(key);
     await dialog.getByText("may have at most 100 bytes").waitFor();
     assert.equal(await tagOf(web), undefined);
     await dialog.getByLabel("Reason").fill(MARKUP);
@@ -224,7 +233,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await lacksRight("Undo drain…", "query:serf-drain");
     await useToken("drainer");
     await button("Undo drain…").click();
-    await press("Undo drain");
+    await confirmAction(page);
     await dialog.getByText(`${WEB} gets traffic again`).waitFor();
     assert.equal(await tagOf(web), undefined);
     assert.equal(await tagOf(web, "drain.reason"), undefined);
@@ -237,7 +246,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await lacksRight("Drain…", "tags:drain");
     await useToken("local");
     await button("Drain…").click();
-    await press("Drain");
+    await confirmAction(page);
     await dialog.getByText("a cache pool retains cache, and still sends")
       .waitFor();
     assert.equal(await tagOf(cache), "yes");
@@ -263,7 +272,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
 
     await select("old");
     await button("Drain…").click();
-    await press("Drain");
+    await confirmAction(page);
     await dialog.getByText("HashiCorp's").waitFor();
     await dialog.getByText("Run this on old: serf tags -set drain=yes")
       .waitFor();
@@ -277,7 +286,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
   await step("HashiCorp's agent ends its drain as advised", async () => {
     await old.succeed("hashicorp", "tags", ["-set", "drain=yes"]);
     await button("Undo drain…").click();
-    await press("Undo drain");
+    await confirmAction(page);
     await dialog.getByText("Run this on old: serf tags -delete drain")
       .waitFor();
     assert.equal(await tagOf(old), "yes");
@@ -289,9 +298,9 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await visit(WEB);
     await useToken("drainer");
     await button("Drain…").click();
-    await dialog.waitFor();
+    await dialog.getByLabel("Drain anyway").click();
     web.signal("SIGSTOP");
-    await press("Drain");
+    await confirmAction(page);
     // A slow browser comes after the failure detection.
     await dialog.getByText(/did not answer|is not alive/).waitFor();
     await web.process.kill();
@@ -301,6 +310,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await lacksRight("Forget…", "force-leave");
     await useToken("cleaner");
     await button("Forget…").click();
+    await dialog.locator(".main:enabled").waitFor();
     // No list has it, so there is nothing to warn of.
     assert.doesNotMatch(await dialog.innerText(), /still gets traffic/);
     web = await cluster.restart(web);
@@ -308,17 +318,21 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
       "its return",
       async () => (await cache.members()).get(WEB)?.Status === "alive",
     );
-    await press("Forget");
+    await confirmAction(page);
     await dialog.getByText(`${WEB} is alive now, so it was not forgotten`)
       .waitFor();
     assert.doesNotMatch(cache.output, /Force leaving/);
+    // Another attempt would not help.
+    assert.deepEqual(await dialog.getByRole("button").allInnerTexts(), [
+      "Close",
+    ]);
     await press("Close");
   });
   await step("a failed member is forgotten everywhere", async () => {
     await panel.getByText("Drain…", { exact: true }).waitFor();
     await web.process.kill();
     await button("Forget…").click();
-    await press("Forget");
+    await confirmAction(page);
     await dialog.getByText(`${WEB} is forgotten`).waitFor();
     for (const agent of [cache, db, old]) {
       await cluster.eventually(
@@ -333,7 +347,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await old.process.kill();
     await select("old");
     await button("Forget…").click();
-    await press("Forget");
+    await confirmAction(page);
     await dialog.getByText("old is forgotten").waitFor();
     await cluster.eventually(
       "db forgets it",
@@ -404,7 +418,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
   await step("it waits for a load balancer that misses the drain", async () => {
     await visit("db", (await db.succeed("ours", "ui")).trim());
     await button("Drain…").click();
-    await press("Drain");
+    await confirmAction(page);
     await dialog.getByText("Waiting: cache has not applied the drain")
       .waitFor();
     assert.equal(await tagOf(db), "yes");

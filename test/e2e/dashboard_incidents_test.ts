@@ -310,14 +310,15 @@ backend web
     await allIsWell();
     await select("web2");
     await panel.getByRole("button", { name: "Drain…" }).click();
-    await dialog.waitFor();
+    await dialog.locator(".main:enabled").waitFor();
     assert.doesNotMatch(await dialog.innerText(), /Warning/);
     await web1.command("ours", "drain", ["-wait"]);
     await press("Drain");
     await dialog.getByText(/web2 (is|was) the last server/).waitFor();
     assert.deepEqual([await isDrained(web2), await siteStatus()], [false, 200]);
     await cluster.prints(ops, 'change="drain web2" result="Nothing was done');
-    await press("Drain anyway");
+    await dialog.getByLabel("Drain anyway").click();
+    await press("Drain");
     await dialog.getByText("web2 gets no new traffic").waitFor();
     assert.deepEqual([await isDrained(web2), await siteStatus()], [true, 503]);
     await press("Close");
@@ -333,7 +334,7 @@ backend web
     await allIsWell();
     await select("web2");
     await panel.getByRole("button", { name: "Drain…" }).click();
-    await dialog.waitFor();
+    await dialog.locator(".main:enabled").waitFor();
     // The plug-in cannot confirm the drain while HAProxy does not answer.
     haproxy.signal("SIGSTOP");
     try {
@@ -357,6 +358,7 @@ backend web
     await press("Close");
     // The outcome of the drain is obsolete, so it does not follow.
     await page.locator("dialog.action form").waitFor({ state: "detached" });
+    assert.equal(await page.locator("#notices").innerText(), "");
   });
 
   await step("a frozen agent's data is marked as old", async () => {
@@ -379,7 +381,7 @@ backend web
     await ops.process.kill();
     await page.getByText("Disconnected").waitFor();
     await select("web2");
-    await verdict.getByText("The agent does not answer").waitFor();
+    await verdict.getByText("Asking the members").waitFor();
     ops = await cluster.restart(ops);
     await verdict.getByText("web2").waitFor();
     await checks.getByText("disk").waitFor();
@@ -431,6 +433,7 @@ backend web
       await select("web1");
       await panel.getByRole("button", { name: "Drain…" }).click();
       await dialog.getByText(/the agent of lb is down/).waitFor();
+      await dialog.getByLabel("Drain anyway").click();
       await press("Drain");
       await dialog.getByText(/^web1 is drained, but/).waitFor();
       const shown = await dialog.innerText();

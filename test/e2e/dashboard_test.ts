@@ -178,6 +178,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     await dialog.getByLabel("Token").fill(token);
     await dialog.getByRole("button", { name: "Use token" }).click();
     await dialog.getByText("The page uses this token now").waitFor();
+    assert.doesNotMatch(await dialog.innerText(), /needs a token|curly/);
     await dialog.getByRole("button", { name: "Send event" }).click();
     await dialog.getByText("Sent deploy").waitFor();
     await page.keyboard.press("Escape");
@@ -245,6 +246,25 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     await dialog.getByText("Your token was revoked").waitFor();
     await page.keyboard.press("Escape");
     await page.getByText("Live", { exact: true }).waitFor();
+  });
+  await step("it shows nothing that it may no longer read", async () => {
+    const reader = await createToken("reader");
+    const revoke = async (name: string) => {
+      const flag = `-tokens-file=${tokensFile}`;
+      await runCli("ours", ["token", "revoke", name, flag]);
+      n1.signal("SIGHUP");
+    };
+    await revoke("anonymous");
+    await page.locator(".notice").getByText("This needs a token").waitFor();
+    await page.locator("#events li:has(time)").first()
+      .waitFor({ state: "detached" });
+    assert.doesNotMatch(await page.locator("body").innerText(), /\bn[123]\b/);
+    await page.locator(".notice").getByLabel("Token").fill(reader);
+    await page.keyboard.press("Enter");
+    await row("n2").waitFor();
+    await page.locator("#events").getByText("v42").waitFor();
+    await createToken("anonymous");
+    await revoke("reader");
   });
   await step("it is not live while the agent gives no report", async () => {
     // As with a frozen agent, the stream stays open.

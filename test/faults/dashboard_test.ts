@@ -31,6 +31,7 @@ testLan("the dashboard forgets during a partition", PLACES, async (lan) => {
     await row.getByText("failed").click();
     await page.getByRole("button", { name: "Forget…" }).click();
     await dialog.getByText("a3 may still be running").waitFor();
+    await dialog.getByLabel("Forget anyway").click();
     await dialog.getByRole("button", { name: "Forget" }).click();
     await dialog.getByText("a3 is forgotten").waitFor();
     await dialog.getByRole("button", { name: "Close" }).click();

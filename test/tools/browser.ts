@@ -35,6 +35,8 @@ export interface Locator {
     },
   ): Promise<void>;
   click(): Promise<void>;
+  hover(): Promise<void>;
+  isDisabled(): Promise<boolean>;
   dblclick(): Promise<void>;
   boundingBox(): Promise<Record<"x" | "y" | "width" | "height", number> | null>;
   allInnerTexts(): Promise<string[]>;
@@ -48,12 +50,19 @@ export interface Locator {
 export interface Page
   extends Pick<Locator, "getByRole" | "getByText" | "getByLabel" | "locator"> {
   readonly keyboard: Readonly<
-    Record<"press" | "type", (text: string) => Promise<void>>
+    Record<"press" | "type" | "down" | "up", (text: string) => Promise<void>>
   >;
   readonly mouse: {
     move(x: number, y: number): Promise<void>;
-    down(): Promise<void>;
-    up(): Promise<void>;
+    down(options?: { readonly clickCount: number }): Promise<void>;
+    up(options?: { readonly clickCount: number }): Promise<void>;
+  };
+  /** The clock of all pages of the context. */
+  readonly clock: {
+    install(options: { readonly time: number }): Promise<void>;
+    /** Jumps to a time, as after a laptop's sleep, and stops there. */
+    pauseAt(ms: number): Promise<void>;
+    resume(): Promise<void>;
   };
   on(event: "pageerror", listener: (error: Error) => void): void;
   on(
@@ -78,7 +87,7 @@ export interface Page
   waitForResponse(url: string): Promise<{ status(): number }>;
   route(
     url: string,
-    handler: (route: Record<"fetch" | "abort", () => Promise<unknown>>) => void,
+    handler: (route: Route) => void,
   ): Promise<unknown>;
   unrouteAll(): Promise<void>;
   frames(): readonly Pick<Page, "title">[];
@@ -88,6 +97,13 @@ export interface Page
   addInitScript(script: { readonly content: string }): Promise<unknown>;
   screenshot(options: { readonly path: string }): Promise<unknown>;
   close(): Promise<void>;
+}
+
+export interface Route
+  extends Record<"fetch" | "abort" | "continue", () => Promise<unknown>> {
+  fulfill(
+    response: { readonly status?: number; readonly body: string },
+  ): Promise<void>;
 }
 
 interface PageRequest {
@@ -173,6 +189,16 @@ function withExplanation<T extends object>(
       };
     },
   });
+}
+
+/** Confirms the dialog of an action on a member, with all the warnings that it has. */
+export async function confirmAction(page: Page): Promise<void> {
+  const dialog = page.getByRole("dialog");
+  const button = dialog.locator(".main:enabled");
+  await button.waitFor();
+  const box = dialog.locator(".confirm input:not(:checked)");
+  if (await box.count() > 0) await box.click();
+  await button.click();
 }
 
 /** The row of a member in the dashboard. */

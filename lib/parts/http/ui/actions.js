@@ -6,6 +6,7 @@
 import { Component } from "preact";
 import { listText } from "./format.js";
 import { html } from "./html.js";
+import { setNotice } from "./notices.js";
 import { Polled } from "./polled.js";
 import {
   ask,
@@ -13,6 +14,7 @@ import {
   HttpStatusError,
   isOutcomeKnown,
   postOf,
+  TOKEN_CHANGE,
 } from "./requests.js";
 import { streamOf } from "./stream.js";
 import { TokenForm } from "./token_form.js";
@@ -29,12 +31,12 @@ import { TokenForm } from "./token_form.js";
  * @typedef {object} Choice what the user has chosen in a panel
  * @property {string} name of the member
  * @property {Offer} offer
- * @property {string} [reason] that of the last attempt
  *
  * @typedef {object} Outcome
  * @property {boolean} hasFailed
  * @property {string} text
  * @property {boolean} [needsToken]
+ * @property {boolean} [isFinal] whether another attempt would change nothing
  * @property {readonly string[]} [warnings] after a failure, those that the user must confirm
  * @property {readonly { text: string, code: string }[]} [remedies]
  */
@@ -65,90 +67,65 @@ const WORDS = {
 };
 
 /**
- * The buttons in the panel of a member. They are fetched again when `version` changes.
+ * The buttons in the panel of a member, then the rest of the panel, and then a form for the token
+ * that they need. They are fetched again when `version` changes.
  *
- * @extends {Component<{ name: string, version: string }, { note: string }>}
+ * @param {{ name: string, version: string, children: unknown }} props
  */
-export class Actions extends Component {
-  state = { note: "" };
-
-  /**
-   * Opens the dialog with the warnings of the member and the load balancers.
-   *
-   * @param {Offer} shown
-   */
-  async #choose(shown) {
-    const { name } = this.props;
-    this.setState({ note: "Asking the cluster…" });
-    /** @type {Offer} */
-    const offer = await ask(`${pathOf(name)}?all=true`)
-      .then(async (answer) => (await answer.json()).actions)
-      .then((/** @type {Offer[]} */ all) =>
-        all.find(({ action }) => action === shown.action) ??
-          { ...shown, refusal: { text: `${name} has changed meanwhile` } }
-      )
-      .catch((error) => ({ ...shown, refusal: failureOf(error) }));
-    this.setState({ note: "" });
-    dispatchEvent(new CustomEvent(CHOSEN, { detail: { name, offer } }));
-  }
-
+export function Actions({ name, version, children }) {
   /** @param {import("./polled.js").Latest} latest */
-  #draw = ({ answer, error }) => {
+  const draw = ({ answer, error }) => {
     /** @type {readonly Offer[]} */
     const offers = answer?.actions ?? [];
     const missing = offers.flatMap((offer) => offer.missing_rights);
-    const { note } = this.state;
+    const isMissing = missing.length > 0;
+    /** @param {Offer} offer */
+    const choose = (offer) =>
+      dispatchEvent(new CustomEvent(CHOSEN, { detail: { name, offer } }));
     // The buttons have no keys, so that the focus stays when one action replaces another.
     return html`
       <div class="actions">
         ${offers.map((offer) => html`
           <button
-            type="button" aria-haspopup="dialog" disabled=${missing.length >
-              0}
-            aria-describedby=${missing.length > 0
-              ? "missing-rights"
-              : undefined}
-            onClick=${() => this.#choose(offer)}
+            type="button" aria-haspopup="dialog" disabled=${isMissing}
+            aria-describedby=${isMissing ? "missing-rights" : undefined}
+            onClick=${() => choose(offer)}
           >${WORDS[offer.action].label}…</button>
         `)}
-        ${note !== "" && html`<p role="status">${note}</p>`}
-        ${missing.length > 0 && html`
-          <p id="missing-rights">${missingScopesText(missing)}</p>
-          <${TokenForm} />
-        `}
+        ${isMissing &&
+          html`<p id="missing-rights">${missingScopesText(missing)}</p>`}
         ${error && html`<p class="error" role="alert">${error}.</p>`}
       </div>
+      ${children}
+      ${isMissing && html`<${TokenForm} />`}
     `;
   };
-
-  render() {
-    const { name, version } = this.props;
-    const props = { path: pathOf(name), version, everyMs: OFFERS_MS };
-    return html`<${Polled} ...${props} draw=${this.#draw} />`;
-  }
+  const props = { path: pathOf(name), version, everyMs: OFFERS_MS, draw };
+  return html`<${Polled} ...${props} />`;
 }
 
 /**
  * Asks for confirmation, performs the action, and shows the outcome. It is not part of the panel,
- * which may disappear meanwhile.
+ * which may disappear meanwhile. Only the user opens it: an outcome that arrives after it was closed
+ * becomes a notice.
  *
  * @typedef {object} Progress
  * @property {Choice | undefined} choice absent while the dialog is closed
- * @property {string | undefined} waiting what the running action waits for
+ * @property {readonly string[]} warnings those that the next attempt confirms
+ * @property {string | undefined} waiting what the dialog waits for
  * @property {Outcome | undefined} outcome
  * @extends {Component<{}, Progress>}
  */
 export class ActionDialog extends Component {
   /** @type {Progress} */
-  state = { choice: undefined, waiting: undefined, outcome: undefined };
+  state = {
+    choice: undefined,
+    warnings: [],
+    waiting: undefined,
+    outcome: undefined,
+  };
   /** @type {HTMLDialogElement | null} */
   #dialog = null;
-  /**
-   * The actions that have ended while the dialog had another one.
-   *
-   * @type {Progress[]}
-   */
-  #ended = [];
   /**
    * The running action of each member. A later action makes the outcome of an earlier one obsolete.
    *
@@ -157,27 +134,37 @@ export class ActionDialog extends Component {
   #running = new Map();
 
   componentDidMount() {
-    addEventListener(CHOSEN, (event) => {
-      // An outcome may have opened the dialog while the panel asked the cluster.
-      if (this.#dialog?.open && this.state.outcome) {
-        this.#ended.push(this.state);
-      }
-      const choice = /** @type {CustomEvent<Choice>} */ (event).detail;
-      const { refusal } = choice.offer;
-      const outcome = refusal && { hasFailed: true, ...refusal };
-      // An action that still waits goes on, and shows its outcome later.
-      this.setState({ choice, waiting: undefined, outcome }, this.#show);
+    addEventListener(
+      CHOSEN,
+      (event) => this.#open(/** @type {CustomEvent<Choice>} */ (event).detail),
+    );
+    addEventListener(TOKEN_CHANGE, () => {
+      if (this.state.outcome?.needsToken) this.setState({ outcome: undefined });
     });
   }
 
-  #show = () => {
-    if (!this.#dialog?.open) this.#dialog?.showModal();
-  };
+  /**
+   * Opens at once, because later the user may be typing elsewhere.
+   *
+   * @param {Choice} choice
+   */
+  async #open(choice) {
+    const waiting = "Asking the cluster…";
+    this.setState(
+      { choice, warnings: [], waiting, outcome: undefined },
+      () => this.#dialog?.showModal(),
+    );
+    const judged = await judge(choice);
+    if (this.#shows(choice)) this.setState({ ...judged, waiting: undefined });
+  }
+
+  /** @param {Choice} choice */
+  #shows(choice) {
+    return this.state.choice === choice && this.#dialog?.open;
+  }
 
   #onClose = () => {
-    if (this.state.waiting || this.#dialog?.open) return;
-    const ended = this.#ended.shift();
-    if (ended !== undefined) return this.setState(ended, this.#show);
+    if (this.#dialog?.open) return;
     this.setState({ choice: undefined }, () => {
       // The browser returns the focus to the button, unless its row has moved or is gone.
       if (document.activeElement !== document.body) return;
@@ -190,35 +177,36 @@ export class ActionDialog extends Component {
   /** @param {SubmitEvent} event */
   #act = async (event) => {
     event.preventDefault();
-    const { choice, waiting } = this.state;
+    const { choice, warnings, waiting } = this.state;
     if (choice === undefined || waiting) return;
     const fields = new FormData(/** @type {HTMLFormElement} */ (event.target));
     const reason = String(fields.get("reason") ?? "").trim();
+    const { name, offer: { action } } = choice;
+    this.#running.set(name, choice);
     this.setState(
       { waiting: "Waiting for the cluster…", outcome: undefined },
-      this.#focusClose,
+      () => document.getElementById("action-close")?.focus(),
     );
-    const { name } = choice;
-    this.#running.set(name, choice);
-    this.#ended = this.#ended.filter((each) => each.choice?.name !== name);
-    const isShown = () => this.state.choice === choice;
     const outcome = await carryOut(
-      choice,
-      reason,
-      (text) => isShown() && this.setState({ waiting: `Waiting: ${text}…` }),
+      name,
+      { action, reason, accepted_warnings: warnings },
+      (text) =>
+        this.#shows(choice) && this.setState({ waiting: `Waiting: ${text}…` }),
     );
     if (this.#running.get(name) !== choice) return;
     this.#running.delete(name);
-    // The next attempt confirms the warnings that the dialog shows now.
-    const { warnings = choice.offer.warnings } = outcome;
-    const next = { ...choice, reason, offer: { ...choice.offer, warnings } };
-    // The outcome appears even if the user has closed the dialog meanwhile.
-    const ended = { choice: next, waiting: undefined, outcome };
-    if (isShown() || !this.state.choice) this.setState(ended, this.#show);
-    else this.#ended.push(ended);
+    const ended = { outcome, warnings: outcome.warnings ?? warnings };
+    const isShown = this.#shows(choice);
+    if (isShown) this.setState({ ...ended, waiting: undefined });
+    setNotice(
+      `member ${name}`,
+      !isShown && html`
+        <h2>${WORDS[action].question} <bdi>${name}</bdi></h2>
+        <${Result} ...${outcome} />
+        <${Warnings} texts=${ended.warnings} />
+      `,
+    );
   };
-
-  #focusClose = () => document.getElementById("action-close")?.focus();
 
   render() {
     return html`
@@ -233,29 +221,33 @@ export class ActionDialog extends Component {
   }
 
   /** @param {Choice} choice */
-  #form({ name, reason = "", offer: { action, warnings } }) {
-    const { waiting, outcome } = this.state;
-    const isActing = waiting !== undefined;
+  #form(choice) {
+    const { name, offer: { action } } = choice;
+    const { warnings, waiting, outcome } = this.state;
     const { label, question, effect } = WORDS[action];
-    const isDone = outcome?.hasFailed === false;
+    const isActing = this.#running.get(name) === choice;
     const isAsking = !isActing && outcome === undefined;
+    const canAct = !outcome?.isFinal;
+    // New warnings get a new box, which is not ticked.
     return html`
       <form key=${`${action} ${name}`} onSubmit=${this.#act}>
         <h2 id="action-title">
           ${question} <bdi>${name}</bdi>${isAsking && "?"}
         </h2>
-        <div id="action-status" role="status">
+        <div id="action-status" class="outcome" role="status">
           ${isAsking && html`<p>${effect}</p>`}
-          ${isActing && html`<p>${waiting}</p>`}
+          ${waiting && html`<p>${waiting}</p>`}
           ${outcome && html`<${Result} ...${outcome} />`}
           <${Warnings} texts=${warnings} />
         </div>
-        ${action === "drain" && !isDone && html`
+        ${action === "drain" && canAct && html`
           <label>Reason (optional)
-            <input
-              name="reason" defaultValue=${reason} autocomplete="off"
-              readonly=${isActing}
-            />
+            <input name="reason" autocomplete="off" readonly=${isActing} />
+          </label>
+        `}
+        ${warnings.length > 0 && canAct && html`
+          <label key=${warnings.join()} class="confirm">
+            <input type="checkbox" required disabled=${isActing} />${label} anyway
           </label>
         `}
         <footer>
@@ -263,14 +255,8 @@ export class ActionDialog extends Component {
             id="action-close" type="button" onClick=${() =>
               this.#dialog?.close()}
           >${isAsking ? "Cancel" : "Close"}</button>
-          ${!isDone && html`
-            <button type="submit" class="main" disabled=${isActing}>
-              ${outcome === undefined
-                ? label
-                : outcome.warnings?.length
-                ? `${label} anyway`
-                : "Try again"}
-            </button>
+          ${canAct && html`
+            <button type="submit" class="main" disabled=${!!waiting}>${label}</button>
           `}
         </footer>
       </form>
@@ -310,24 +296,55 @@ function missingScopesText(missing) {
 }
 
 /**
+ * Asks the member and the load balancers for their warnings.
+ *
  * @param {Choice} choice
- * @param {string} reason
+ * @returns {Promise<Pick<Progress, "warnings" | "outcome">>}
+ */
+async function judge({ name, offer: shown }) {
+  try {
+    /** @type {{ actions: Offer[] }} */
+    const { actions } = await (await ask(`${pathOf(name)}?all=true`)).json();
+    const offer = actions.find(({ action }) => action === shown.action);
+    if (offer === undefined) {
+      throw new HttpStatusError(409, {
+        detail: `${name} has changed meanwhile`,
+      });
+    }
+    const { warnings, refusal } = offer;
+    return { warnings, outcome: refusal && { ...refusal, hasFailed: true } };
+  } catch (error) {
+    return { warnings: shown.warnings, outcome: failedOutcome(error) };
+  }
+}
+
+/**
+ * @param {unknown} error
+ * @returns {Outcome}
+ */
+function failedOutcome(error) {
+  const { status, problem } = /** @type {HttpStatusError} */ (error);
+  // The member is gone, or its state no longer fits the action.
+  const isFinal = status === 404 || status === 409 && !problem.warnings;
+  return { ...problem, ...failureOf(error), hasFailed: true, isFinal };
+}
+
+/**
+ * @param {string} name of the member
+ * @param {object} body
  * @param {(text: string) => void} onWait
  * @returns {Promise<Outcome>}
  */
-async function carryOut({ name, offer: { action, warnings } }, reason, onWait) {
+async function carryOut(name, body, onWait) {
   const path = `${pathOf(name)}?stream=true`;
-  const body = { action, reason, accepted_warnings: warnings };
   try {
     for await (const { event, data } of await streamOf(path, postOf(body))) {
       if (event === "waiting") onWait(data.text);
-      if (event === "done") return { ...data, hasFailed: false };
+      if (event === "done") return { ...data, hasFailed: false, isFinal: true };
       if (event === "failed") throw new HttpStatusError(data.status, data);
     }
   } catch (error) {
-    if (isOutcomeKnown(error)) {
-      return { ...error.problem, ...failureOf(error), hasFailed: true };
-    }
+    if (isOutcomeKnown(error)) return failedOutcome(error);
   }
   const text =
     "The agent does not answer. It is unknown whether the action was carried out";

@@ -109,7 +109,7 @@ export function entriesOf({ event, id = "", data }, formatter) {
   if (event === "gap") {
     formatter.skip();
     const names = ["Some events are missing"];
-    return [{ id, ms: Date.now(), kind: "gap", names, text: data.reason }];
+    return [{ id, kind: "gap", names, text: data.reason }];
   }
   const lines = (formatter.format(event, data) ?? [])
     .map((line, i) => ({ ...shared, ...line, id: `${id}/${i}` }));

@@ -20,27 +20,32 @@ import {
   summaryOf,
   withRemarks,
 } from "./answers.js";
+import { agentMs } from "./clock.js";
 import { clockText, dayText, visible } from "./format.js";
-import { html } from "./html.js";
+import { html, prose } from "./html.js";
 import { ClusterMap } from "./map.js";
 import { LEVEL_MARKS, Mark } from "./marks.js";
 import { Members } from "./members.js";
+import { Notices, setNotice } from "./notices.js";
 import { Problems } from "./problems.js";
+import { ignoreRepeats } from "./repeats.js";
 import { Roles } from "./roles.js";
 import { SendDialog } from "./send.js";
-import { INITIAL } from "./state.js";
+import { INITIAL, NOTHING_HEARD } from "./state.js";
 import { ask, failureOf, TOKEN_CHANGE, useTokenInAddress } from "./requests.js";
 import { follow } from "./stream.js";
 import { TokenForm } from "./token_form.js";
 import { TimelineFormatter } from "./event_text.js";
 import { chartEnd, Timeline, withEntries } from "./timeline.js";
-import { overallStatusOf, problemsOf } from "./overall_status.js";
+import { isAlone, overallStatusOf, problemsOf } from "./overall_status.js";
 
 /** @typedef {import("./state.js").State} State */
 
 const POLL_MS = 2_000;
-/** If a poll takes longer, the page marks its data as old. */
+/** If a poll takes longer, the page says that it is disconnected. */
 const LATE_MS = 6_000;
+/** Data is old if the next poll is this much overdue, as after the browser has paused the page. */
+const OVERDUE_MS = 8_000;
 /** How often a hidden page polls, and how often any page asks for what rarely changes. */
 const SLOW_POLL_MS = 10_000;
 /** All events that an agent keeps in memory. Most of them may be internal queries. */
@@ -71,12 +76,19 @@ class App extends Component {
       (message) => this.#onEvent(message),
       (failure) => {
         this.setState({ eventsError: failure?.text });
+        if (failure?.needsToken) {
+          this.#formatter = new TimelineFormatter();
+          this.setState({ entries: [] });
+        }
         this.#wake();
       },
     );
-    setInterval(() => this.setState({ nowMs: Date.now() }), 1_000);
+    setInterval(() => this.forceUpdate(), 1_000);
     for (const type of [TOKEN_CHANGE, "visibilitychange"]) {
-      addEventListener(type, () => this.#wake());
+      addEventListener(type, () => {
+        this.forceUpdate();
+        this.#wake();
+      });
     }
     addEventListener(
       "hashchange",
@@ -94,7 +106,7 @@ class App extends Component {
     if (hash !== hashOf(before)) {
       history.replaceState(null, "", hash || location.pathname);
     }
-    const { level, count } = overallStatusOf(this.state);
+    const { level, count } = overallStatusOf(this.state, this.#isOld());
     const mark = level === "unknown" ? "… " : count > 0 ? `(${count}) ` : "";
     document.title = `${mark}${visible(this.state.self) || "serf"} · serf`;
   }
@@ -114,19 +126,33 @@ class App extends Component {
     while (true) {
       const woken = Promise.withResolvers();
       this.#wake = () => woken.resolve(undefined);
-      /** @param {unknown} [error] */
-      const fail = (error) => this.setState({ failure: failureOf(error) });
-      const late = setTimeout(fail, LATE_MS);
-      await this.#poll().catch(fail);
+      const late = setTimeout(this.#fail, LATE_MS);
+      await this.#poll().catch(this.#fail);
       clearTimeout(late);
-      setTimeout(woken.resolve, document.hidden ? SLOW_POLL_MS : POLL_MS);
+      setTimeout(woken.resolve, pollPauseMs());
       await woken.promise;
     }
   }
 
+  /** @param {unknown} [error] */
+  #fail = (error) => {
+    const failure = failureOf(error);
+    if (failure.needsToken) this.#tag = "";
+    this.setState({ failure, ...failure.needsToken && NOTHING_HEARD });
+  };
+
+  #isOld() {
+    const { failure, heardMs = 0 } = this.state;
+    return failure !== undefined ||
+      Date.now() - heardMs > pollPauseMs() + OVERDUE_MS;
+  }
+
   /** Changes the state in one step, so that the header and the rows agree. */
   async #poll() {
-    const { failure, members: before, report: last } = this.state;
+    const { members: before, report: last } = this.state;
+    const known = this.#isOld() ? undefined : before;
+    // The page may be paused between an answer and its use.
+    const heardMs = Date.now();
     // `examined` costs a query while a member is critical, and a hidden page only counts problems.
     const report = await read(
       document.hidden ? "v1/roles" : "v1/roles/examined",
@@ -160,11 +186,10 @@ class App extends Component {
       changes.members = new Map((list.current ?? list.members).map(
         (/** @type {any} */ each) => [each.name, memberOf(each)],
       ));
-      const known = failure === undefined ? before : undefined;
       const { members, self = "" } = changes;
-      this.#ages.seeMembers(known, members, self, Date.now());
+      this.#ages.seeMembers(known, members, self, agentMs());
     }
-    this.setState({ ...changes, heardMs: Date.now() });
+    this.setState({ ...changes, heardMs });
   }
 
   /** @param {KeyboardEvent} event */
@@ -204,15 +229,17 @@ class App extends Component {
   #change = (changes) => this.setState(changes);
 
   render() {
-    const { failure, heardMs } = this.state;
+    const { failure } = this.state;
+    const isOld = this.#isOld();
+    const heardMs = this.state.heardMs && agentMs(this.state.heardMs);
     // The ages of old data stand still.
-    const nowMs = failure && heardMs || this.state.nowMs;
+    const nowMs = isOld && heardMs || agentMs();
     const state = { ...this.state, nowMs, members: this.#members() };
     const { report, role } = state;
     const { self, tab, isSending } = state;
     const { members, coordinates, selected, checks, facts } = state;
     const { entries, eventsError } = state;
-    const linkText = report === undefined ? "Waiting" : "Live";
+    const linkText = isOld ? "Waiting" : "Live";
     const change = this.#change;
     const map = { coordinates, members, self, selected, change };
     const events = {
@@ -223,10 +250,10 @@ class App extends Component {
       onToggle: this.#toggleInternal,
     };
     return html`
-      <div class=${failure === undefined ? "app" : "app stale"} data-tab=${tab}>
+      <div class=${isOld ? "app stale" : "app"} data-tab=${tab}>
         <header class="bar">
           <h1>serf <span><bdi>${self}</bdi></span></h1>
-          <${OverallStatus} ...${overallStatusOf(state)} />
+          <${OverallStatus} ...${overallStatusOf(state, isOld)} />
           <p role="status" class=${failure === undefined
             ? "link"
             : "link lost"}>
@@ -253,7 +280,8 @@ class App extends Component {
         </nav>
         <main>
           <${Problems} problems=${problemsOf(state)} change=${change} />
-          <${Roles} ...${{ report, role, change }} />
+          ${!isAlone(state) &&
+            html`<${Roles} ...${{ report, role, change }} />`}
           <${Members} state=${state} ages=${this.#ages} change=${change} />
           <div class="side">
             <${Timeline} ...${events} />
@@ -261,6 +289,7 @@ class App extends Component {
             <${ClusterMap} ...${map} />
           </div>
         </main>
+        <${Notices} />
         <${ActionDialog} />
         <${SendDialog}
           ...${{ role, selected }}
@@ -279,6 +308,10 @@ function OverallStatus({ level, text }) {
       <span>${text}</span>
     </p>
   `;
+}
+
+function pollPauseMs() {
+  return document.hidden ? SLOW_POLL_MS : POLL_MS;
 }
 
 /**
@@ -313,6 +346,15 @@ function Disconnected({ text, needsToken, heardMs }) {
   `;
 }
 
-addEventListener("hashchange", useTokenInAddress);
-await useTokenInAddress();
+async function readAddress() {
+  const refusal = await useTokenInAddress();
+  if (refusal === undefined) return;
+  const text = `The page does not use the token in its address. ${refusal}.`;
+  setNotice("token", html`<p class="failed">${prose(text)}</p>`);
+}
+
+ignoreRepeats();
+addEventListener(TOKEN_CHANGE, () => setNotice("token"));
+addEventListener("hashchange", readAddress);
+await readAddress();
 render(html`<${App} />`, document.body);

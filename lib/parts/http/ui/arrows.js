@@ -12,15 +12,6 @@ const MOVES = {
 };
 
 /**
- * Returns the `tabindex` of an item. Only the first item is a stop for the Tab key.
- *
- * @param {number} index in the list
- */
-export function tabIndexOf(index) {
-  return index === 0 ? 0 : -1;
-}
-
-/**
  * Handles `keydown` in a list.
  *
  * @param {KeyboardEvent} event

@@ -25,7 +25,7 @@ const MARKS = new Map([
   ["passing", "ok"],
 ]);
 const ORDER = [...MARKS.keys()];
-const CUT = "… `serf check list` on the member shows the rest.";
+const CUT = "… `serf check list -format=json` on the member shows the rest.";
 
 /**
  * @param {import("./polled.js").Latest} latest the response of `/v1/why/NAME/checks`

@@ -12,18 +12,21 @@ import answers from "./answers.js" with { type: "text" };
 import arrows from "./arrows.js" with { type: "text" };
 import app from "./app.js" with { type: "text" };
 import checks from "./checks.js" with { type: "text" };
+import clock from "./clock.js" with { type: "text" };
 import format from "./format.js" with { type: "text" };
 import html from "./html.js" with { type: "text" };
 import htm from "htm" with { type: "text" };
 import map from "./map.js" with { type: "text" };
 import marks from "./marks.js" with { type: "text" };
 import members from "./members.js" with { type: "text" };
+import notices from "./notices.js" with { type: "text" };
 import panels from "./panels.css" with { type: "text" };
 import page from "./index.html" with { type: "text" };
 import layout from "./layout.js" with { type: "text" };
 import polled from "./polled.js" with { type: "text" };
 import preact from "preact" with { type: "text" };
 import problems from "./problems.js" with { type: "text" };
+import repeats from "./repeats.js" with { type: "text" };
 import requests from "./requests.js" with { type: "text" };
 import roles from "./roles.js" with { type: "text" };
 import rolesStyle from "./roles.css" with { type: "text" };
@@ -49,6 +52,7 @@ const SCRIPTS = {
   "app.js": app,
   "arrows.js": arrows,
   "checks.js": checks,
+  "clock.js": clock,
   "format.js": format,
   "htm.js": htm,
   "html.js": html,
@@ -56,9 +60,11 @@ const SCRIPTS = {
   "marks.js": marks,
   "members.js": members,
   "layout.js": layout,
+  "notices.js": notices,
   "polled.js": polled,
   "preact.js": preact,
   "problems.js": problems,
+  "repeats.js": repeats,
   "requests.js": requests,
   "roles.js": roles,
   "send.js": send,

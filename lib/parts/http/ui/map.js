@@ -1,6 +1,6 @@
 /** Draws the map of the cluster. `layout.js` computes the positions from network coordinates. */
 
-import { moveFocus, tabIndexOf } from "./arrows.js";
+import { moveFocus } from "./arrows.js";
 import { rttText } from "./format.js";
 import { html, pure } from "./html.js";
 import { Shape } from "./marks.js";
@@ -123,7 +123,7 @@ function Spot({ position, index, kind, label, isMiddle, change }) {
     <g
       class=${isMiddle ? "place middle" : "place"}
       transform=${`translate(${x * RADIUS} ${y * RADIUS})`}
-      role="button" tabindex=${tabIndexOf(index)}
+      role="button" tabindex=${index === 0 ? 0 : -1}
       aria-label=${`${name}, ${kind}${distance}`}
       onClick=${choose}
       onKeyDown=${(/** @type {KeyboardEvent} */ event) => {

@@ -1,13 +1,14 @@
 /** The list of members, with its filter. */
 
 import { Component } from "preact";
-import { moveFocus, tabIndexOf } from "./arrows.js";
+import { moveFocus } from "./arrows.js";
 import { ageText, clockText, countText, dayText, rttText } from "./format.js";
 import { html, pure } from "./html.js";
 import { Mark } from "./marks.js";
 import { hasDistance, rttMsOf } from "./layout.js";
+import { isAlone } from "./overall_status.js";
 import { Polled } from "./polled.js";
-import { byStateAndName, severityOf, STATES } from "./states.js";
+import { byStateAndName, rankOf, severityOf, STATES } from "./states.js";
 import { targetsPath, wordsOf } from "./where.js";
 import { Why } from "./why.js";
 
@@ -41,10 +42,28 @@ function searchText({ name, addr, port, status, kind, traffic, tags }) {
 
 /**
  * @typedef {object} Props
- * @property {State} state
+ * @property {State & { nowMs: number }} state `nowMs` is on the agent's clock
  * @property {import("./ages.js").Ages} ages
  * @property {(changes: Partial<State>) => void} change
  */
+
+/**
+ * Returns the test for a word of the filter that the page applies itself: a search, or a condition
+ * such as `status=critical|failed`, because the agent lacks some words of the Status column.
+ *
+ * @param {string} word
+ * @returns {((member: Member) => boolean) | undefined} `undefined` for any other condition
+ */
+function testOf(word) {
+  if (!word.includes("=")) {
+    return (member) => searchText(member).includes(word.toLowerCase());
+  }
+  const [, not, value = ""] = /^status(!?)=(.*)/.exec(word) ?? [];
+  const states = value.split("|");
+  if (states.some((state) => rankOf(state) < 0)) return undefined;
+  return ({ status, kind }) =>
+    (states.includes(status) || states.includes(kind)) === (not === "");
+}
 
 /**
  * A word of the filter with `=` is a condition, which the agent applies. Other words search.
@@ -54,6 +73,12 @@ function searchText({ name, addr, port, status, kind, traffic, tags }) {
 export class Members extends Component {
   /** What decides where the selected member's panel is. */
   #place = "";
+  /**
+   * The key, Enter or Down, that leads from the filter to the list as soon as that is complete.
+   *
+   * @type {string | undefined}
+   */
+  #pendingKey;
 
   /** Brings the panel into view when it opens or moves, or else the note that there is none. */
   componentDidUpdate() {
@@ -62,106 +87,136 @@ export class Members extends Component {
     const place = `${tab} ${member?.kind} ${selected}`;
     if (place === this.#place) return;
     this.#place = place;
-    if (selected === undefined) return;
+    // A member that is chosen on the map must not scroll the map away.
+    if (selected === undefined || document.querySelector("#map :focus")) return;
     document.querySelector(member ? "tr.selected" : "#members .empty")
       ?.scrollIntoView({ block: "nearest" });
   }
 
   render() {
-    const all = wordsOf(this.props.state.filter);
-    const conditions = all.filter((word) => word.includes("="));
-    const words = all.filter((word) => !word.includes("="));
+    const words = wordsOf(this.props.state.filter);
+    const conditions = words.filter((word) => !testOf(word));
+    const path = conditions.length > 0
+      ? targetsPath(conditions, true)
+      : undefined;
     return html`
       <${Polled}
-        path=${conditions.length > 0
-          ? targetsPath(conditions, true)
-          : undefined}
-        everyMs=${CONDITIONS_MS}
+        path=${path} everyMs=${CONDITIONS_MS}
         draw=${(/** @type {import("./polled.js").Latest} */ latest) =>
-          panel(this.props, words, conditions.length > 0 ? latest : undefined)}
+          this.#panel(words, path ? latest : undefined)}
       />
     `;
   }
-}
 
-/**
- * @param {Props} props
- * @param {readonly string[]} words to search for
- * @param {import("./polled.js").Latest | undefined} targets the agent's answer to the conditions
- */
-function panel({ state, ages, change }, words, targets) {
-  const { role, filter, hidden, selected, heardMs } = state;
-  const members = [...state.members.values()].filter(({ tags }) =>
-    role === undefined || (tags.role ?? "") === role
-  );
-  const names = targets && new Set(targets.answer?.names);
-  const matching = members.filter((member) =>
-    !hidden.has(member.kind) && (names?.has(member.name) ?? true) &&
-    words.every((word) => searchText(member).includes(word.toLowerCase()))
-  ).sort(inListOrder);
-  const visible = matching.slice(0, ROWS_MAX);
-  const hiddenCount = matching.length - visible.length;
-  // An open panel stays, also if its member no longer matches.
-  const open = selected === undefined ? undefined : state.members.get(selected);
-  if (open && !visible.includes(open)) visible.push(open);
-  const isCounted = heardMs !== undefined && targets?.isCurrent !== false;
-  const count = filter.trim() === ""
-    ? ""
-    : isCounted
-    ? `${matching.length} of ${members.length}`
-    : "…";
-  const notes = [
-    heardMs === undefined && "Waiting for the agent…",
-    heardMs && selected !== undefined && !open &&
-    `There is no member ${selected}.`,
-    isCounted && matching.length === 0 && !targets?.error &&
-    "No member matches the filter.",
-    ...isCounted ? [targets?.error, ...targets?.answer?.warnings ?? []] : [],
-  ].filter(Boolean);
   /** @param {KeyboardEvent} event */
-  const leaveFilter = ({ key }) => {
-    if (key !== "ArrowDown" && key !== "Enter" || !isCounted) return;
-    const first = document.querySelector("tr.member button");
-    // Later, so that the key does not also press the button or scroll the page.
-    setTimeout(() => /** @type {HTMLElement | null} */ (first)?.focus());
-    if (key === "Enter" && matching[0]) change({ selected: matching[0].name });
+  #onFilterKey = (event) => {
+    if (event.key !== "ArrowDown" && event.key !== "Enter") return;
+    // Otherwise the key would also press the member's button, or scroll the page.
+    event.preventDefault();
+    this.#pendingKey = event.key;
+    this.forceUpdate();
   };
-  return html`
-    <section id="members" class="panel" aria-labelledby="members-title">
-      <header>
-        <h2 id="members-title">Members</h2>
-        ${role !== undefined && html`
-          <button
-            type="button" class="chosen" title="Show all roles"
-            onClick=${() => change({ role: undefined })}
-          ><i>role</i> <bdi>${role || "(none)"}</bdi> ✕</button>
+
+  /** @param {readonly Member[]} matching */
+  #leaveFilter(matching) {
+    const key = this.#pendingKey;
+    this.#pendingKey = undefined;
+    const words = wordsOf(this.props.state.filter);
+    const named = matching.find(({ name }) => words.includes(name));
+    const member = key === "Enter" && named || matching[0];
+    if (key === undefined || member === undefined) return;
+    // This runs while the page is drawn, and needs its rows.
+    queueMicrotask(() => {
+      const buttons = document.querySelectorAll("tr.member button");
+      /** @type {HTMLElement} */ (buttons[matching.indexOf(member)])?.focus();
+      if (key === "Enter") this.props.change({ selected: member.name });
+    });
+  }
+
+  /**
+   * @param {readonly string[]} words of the filter
+   * @param {import("./polled.js").Latest | undefined} targets the agent's answer to the conditions
+   */
+  #panel(words, targets) {
+    const { state, ages, change } = this.props;
+    const tests = words.flatMap((word) => testOf(word) ?? []);
+    const { role, filter, hidden, selected, heardMs } = state;
+    const members = [...state.members.values()].filter(({ tags }) =>
+      role === undefined || (tags.role ?? "") === role
+    );
+    const names = targets && new Set(targets.answer?.names);
+    const matching = members.filter((member) =>
+      !hidden.has(member.kind) && (names?.has(member.name) ?? true) &&
+      tests.every((test) => test(member))
+    ).sort(inListOrder);
+    const visible = matching.slice(0, ROWS_MAX);
+    const hiddenCount = matching.length - visible.length;
+    // An open panel stays, also if its member no longer matches.
+    const open = selected === undefined
+      ? undefined
+      : state.members.get(selected);
+    if (open && !visible.includes(open)) visible.push(open);
+    const isCounted = heardMs !== undefined && targets?.isCurrent !== false;
+    const count = filter.trim() === ""
+      ? ""
+      : isCounted
+      ? `${matching.length} of ${members.length}`
+      : "…";
+    const notes = [
+      (heardMs === undefined || state.failure && !isCounted) &&
+      "Waiting for the agent…",
+      heardMs && selected !== undefined && !open &&
+      `There is no member ${selected}.`,
+      isCounted && matching.length === 0 && !targets?.error &&
+      "No member matches the filter.",
+      isCounted && names?.size === 0 &&
+      /=[^\s"'“‘]+ +[^\s=]+( |$)/.test(filter) &&
+      'A value with spaces needs quotes: dc="New York".',
+      ...isCounted ? [targets?.error, ...targets?.answer?.warnings ?? []] : [],
+    ].filter(Boolean);
+    if (isCounted) this.#leaveFilter(matching);
+    return html`
+      <section id="members" class="panel" aria-labelledby="members-title">
+        <header>
+          <h2 id="members-title">Members</h2>
+          ${role !== undefined && html`
+            <button
+              type="button" class="chosen" title="Show all roles"
+              onClick=${() => change({ role: undefined })}
+            ><i>role</i> <bdi>${role || "(none)"}</bdi> ✕</button>
+          `}
+          <input
+            id="filter" type="search" placeholder="Search, or role=web dc!=eu"
+            aria-label="Filter members" aria-keyshortcuts="/"
+            autocomplete="off" autocapitalize="off" spellcheck="false"
+            value=${filter} onKeyDown=${this.#onFilterKey}
+            onBlur=${() => this.#pendingKey = undefined}
+            onInput=${(/** @type {any} */ event) => {
+              this.#pendingKey = undefined;
+              change({ filter: event.target.value });
+            }}
+          />
+          <output for="filter">${count}</output>
+          <${Toggles} ...${{ members, hidden, change }} />
+        </header>
+        ${notes.length > 0 && html`<p class="empty">${notes.join(" ")}</p>`}
+        <${Table} ...${{ state, ages, change, visible }} />
+        ${hiddenCount > 0 && html`
+          <p class="empty">
+            ${countText(hiddenCount, "more member")}: narrow the filter.
+          </p>
         `}
-        <input
-          id="filter" type="search" placeholder="Search, or role=web dc!=eu"
-          aria-label="Filter members" aria-keyshortcuts="/"
-          autocomplete="off" spellcheck="false"
-          value=${filter} onKeyDown=${leaveFilter}
-          onInput=${(/** @type {any} */ event) =>
-            change({ filter: event.target.value })}
-        />
-        <output for="filter">${count}</output>
-        <${Toggles} ...${{ members, hidden, change }} />
-      </header>
-      ${notes.length > 0 && html`<p class="empty">${notes.join(" ")}</p>`}
-      <${Table} ...${{ state, ages, change, visible }} />
-      ${hiddenCount > 0 && html`
-        <p class="empty">
-          ${countText(hiddenCount, "more member")}: narrow the filter.
-        </p>
-      `}
-    </section>
-  `;
+      </section>
+    `;
+  }
 }
 
 /** @param {Props & { visible: readonly Member[] }} props */
 function Table({ state, ages, visible, change }) {
   const { nowMs, selected, self, coordinates } = state;
   const own = coordinates.get(self);
+  // Shift+Tab leads from a panel back to its row.
+  const tabStop = visible.find(({ name }) => name === selected) ?? visible[0];
   /** @param {Member} member */
   const distance = (member) => {
     const { name } = member;
@@ -171,7 +226,7 @@ function Table({ state, ages, visible, change }) {
       : rttText(rttMsOf(own, other));
   };
   return html`
-    <table>
+    <table class=${isAlone(state) ? "doubted" : ""}>
       <thead>
         <tr>
           <th scope="col">Name</th>
@@ -183,11 +238,11 @@ function Table({ state, ages, visible, change }) {
         </tr>
       </thead>
       <tbody onKeyDown=${moveFocus}>
-        ${visible.flatMap((member, index) => {
+        ${visible.flatMap((member) => {
           const { name } = member;
           const sinceMs = ages.sinceMsOf(member);
           const props = {
-            index,
+            isTabStop: member === tabStop,
             member,
             sinceMs,
             age: sinceMs === undefined ? "" : ageText(nowMs - sinceMs),
@@ -239,7 +294,7 @@ function Toggles({ members, hidden, change }) {
 
 /**
  * @typedef {object} RowProps
- * @property {number} index in the list
+ * @property {boolean} isTabStop
  * @property {Member} member
  * @property {number | undefined} sinceMs when its present kind began, if that is known
  * @property {string} age the time since then
@@ -250,7 +305,7 @@ function Toggles({ members, hidden, change }) {
  */
 
 const Row = pure((/** @type {RowProps} */ props) => {
-  const { index, member, age, distance, isSelf, isSelected, change } = props;
+  const { member, age, distance, isSelf, isSelected, change } = props;
   const { name, addr, port, kind, traffic, tags } = member;
   const address = addr.includes(":") ? `[${addr}]:${port}` : `${addr}:${port}`;
   const since = props.sinceMs &&
@@ -270,7 +325,7 @@ const Row = pure((/** @type {RowProps} */ props) => {
     <tr class=${isSelected ? `${classes} selected` : classes} onClick=${select}>
       <th scope="row">
         <button
-          type="button" tabindex=${tabIndexOf(index)}
+          type="button" tabindex=${props.isTabStop ? 0 : -1}
           aria-expanded=${isSelected ? "true" : "false"}
           title="Show its checks, and explain its state"
         ><bdi>${name}</bdi></button>

@@ -29,15 +29,30 @@ export function isAlarm(finding) {
 }
 
 /**
+ * Whether the agent has no contact with its cluster. It cannot tell then whether the others have
+ * failed, so the page gives no verdict on them.
+ *
+ * @param {Pick<State, "report" | "members">} state
+ */
+export function isAlone({ report, members }) {
+  if (report?.doubt === undefined) return false;
+  return [...members.values()].filter(({ status, kind }) =>
+    status === "alive" && kind !== "unreachable"
+  ).length <= 1;
+}
+
+/**
  * Lists the problems, the most severe first. A warning that the agent may not see the whole cluster
  * comes before all others, because it may be their cause.
  *
- * @param {Pick<State, "report" | "checks" | "held">} state
+ * @param {Pick<State, "report" | "checks" | "held" | "members">} state
  * @returns {Problem[]}
  */
-export function problemsOf({ report, checks, held }) {
+export function problemsOf(state) {
+  const { report, checks, held } = state;
   if (report === undefined) return [];
-  const { doubt, roles, plugins } = report;
+  const { doubt, plugins } = report;
+  const roles = isAlone(state) ? [] : report.roles;
   /** @type {Problem[]} */
   const problems = [
     ...roles.filter(isAlarm).map((role) => ({
@@ -68,17 +83,21 @@ export function problemsOf({ report, checks, held }) {
 /**
  * Returns the overall status for the header. It is `ok` only if the page knows that all is well.
  *
- * @param {Pick<State, "report" | "failure" | "checks" | "held" | "members">} state
+ * @param {Pick<State, "report" | "checks" | "held" | "members">} state
+ * @param {boolean} isOld whether the state may be out of date
  * @returns {{ level: import("./state.js").Level | "unknown", text: string, count: number }}
  * `count` is the number of problems
  */
-export function overallStatusOf(state) {
-  const { report, failure, members } = state;
-  if (report === undefined || failure !== undefined) {
+export function overallStatusOf(state, isOld) {
+  const { report, members } = state;
+  if (report === undefined || isOld) {
     return { level: "unknown", text: "The state is unknown", count: 0 };
   }
   const problems = problemsOf(state);
   const count = problems.length;
+  if (isAlone(state)) {
+    return { level: "warn", text: "This agent is alone", count };
+  }
   if (count > 0) {
     const isFail = problems.some(({ level }) => level === "fail");
     const text = countText(count, "problem");

@@ -1,7 +1,8 @@
 /** Keeps the answer to a request up to date, for as long as the page shows it. */
 
 import { Component } from "preact";
-import { ask, failureOf, TOKEN_CHANGE } from "./requests.js";
+import { agentMs } from "./clock.js";
+import { ask, failureOf, isOutcomeKnown, TOKEN_CHANGE } from "./requests.js";
 
 /** The pause before the first repeat, ms. The agent caches what members say for 5 s. */
 const FIRST_PAUSE_MS = 6_000;
@@ -11,9 +12,10 @@ const WAKERS = [TOKEN_CHANGE, "visibilitychange"];
 /**
  * @typedef {object} Latest
  * @property {any} [answer] absent before the first one, and after an error
- * @property {string} [error]
- * @property {number} atMs when it arrived
- * @property {boolean} isCurrent false while it is for an earlier `path` or `version`
+ * @property {string} [error] the agent's refusal
+ * @property {number} atMs when it arrived, on the agent's clock
+ * @property {boolean} isCurrent false while it is for an earlier `path` or `version`, and while the
+ * agent does not answer
  *
  * @typedef {object} Props
  * @property {string | undefined} path nothing is asked without one
@@ -52,13 +54,18 @@ export class Polled extends Component {
     let pauseMs = Math.min(everyMs, FIRST_PAUSE_MS);
     if (path === undefined) this.setState({ key, result: { atMs: 0 } });
     while (path !== undefined && !signal.aborted && !document.hidden) {
-      /** @type {Pick<Latest, "answer" | "error">} */
+      /** @type {Pick<Latest, "answer" | "error"> | undefined} */
       const result = await ask(path, { signal })
         .then(async (response) => ({ answer: await response.json() }))
-        .catch((error) => ({ error: failureOf(error).text }));
+        .catch((error) =>
+          isOutcomeKnown(error) ? { error: failureOf(error).text } : undefined
+        );
       if (signal.aborted) return;
-      this.setState({ key, result: { ...result, atMs: Date.now() } });
-      const ms = result.error === undefined
+      // Silence says nothing about the subject, so the last result stays.
+      this.setState(
+        result ? { key, result: { ...result, atMs: agentMs() } } : { key: "" },
+      );
+      const ms = result?.answer
         ? pauseMs * costOf(result.answer)
         : ERROR_PAUSE_MS;
       await new Promise((resolve) => setTimeout(resolve, ms));

@@ -4,6 +4,8 @@
  * on without one.
  */
 
+import { adjustClock } from "./clock.js";
+
 /** The token is in session storage, so the browser forgets it when the tab closes. */
 const TOKEN_KEY = "serf-token";
 /** The window's event after the page has got a new token. */
@@ -82,6 +84,7 @@ async function askOrReadWithout(token, path, options = {}) {
  */
 async function askWith(token, path, options = {}) {
   const { headers, signal, timeoutMs = TIMEOUT_MS, alsoStatus } = options;
+  const askedMs = Date.now();
   const answer = await fetch(`../${path}`, {
     ...options,
     cache: "no-store",
@@ -95,18 +98,26 @@ async function askWith(token, path, options = {}) {
       ...(token !== "" && { "x-consul-token": token }),
     },
   });
+  adjustClock(answer, askedMs);
   if (answer.ok || answer.status === alsoStatus) return answer;
   const problem = await answer.json().catch(() => ({}));
   throw new HttpStatusError(answer.status, problem);
 }
 
 /**
+ * The options for one action. A browser repeats a request by itself if a connection is reset, and
+ * the agent recognizes the repeat by its key.
+ *
  * @param {object} body
  * @param {AbortSignal | null} signal
  * @returns {Options}
  */
 export function postOf(body, signal = null) {
-  const headers = { "content-type": "application/json" };
+  const headers = {
+    "content-type": "application/json",
+    // `randomUUID` is missing on a page that comes over plain HTTP from another machine.
+    "idempotency-key": crypto.getRandomValues(new Uint32Array(4)).join("-"),
+  };
   return { method: "POST", headers, body: JSON.stringify(body), signal };
 }
 
@@ -133,15 +144,19 @@ export async function useToken(token) {
   return undefined;
 }
 
-/** Takes the token out of an address such as `/ui/#token=TOKEN`, and out of the tab's history. */
+/**
+ * Takes the token out of an address such as `/ui/#token=TOKEN`, and out of the tab's history.
+ *
+ * @returns {Promise<string | undefined>} why the token was not accepted
+ */
 export async function useTokenInAddress() {
   const fields = new URLSearchParams(location.hash.slice(1));
   const token = fields.get("token");
-  if (token === null) return;
+  if (token === null) return undefined;
   fields.delete("token");
   const rest = fields.size === 0 ? location.pathname : `#${fields}`;
   history.replaceState(null, "", rest);
-  isTokenLost = await useToken(token) !== undefined;
+  return await useToken(token);
 }
 
 /** Tells the user how to get more rights. Commands are in backticks. */

@@ -5,7 +5,13 @@ import { countText, listText } from "./format.js";
 import { html, pure } from "./html.js";
 import { Mark } from "./marks.js";
 import { Polled } from "./polled.js";
-import { ask, failureOf, isOutcomeKnown, postOf } from "./requests.js";
+import {
+  ask,
+  failureOf,
+  isOutcomeKnown,
+  postOf,
+  TOKEN_CHANGE,
+} from "./requests.js";
 import { streamOf } from "./stream.js";
 import { TokenForm } from "./token_form.js";
 import { conditionOf, targetsPath, wordsOf } from "./where.js";
@@ -42,6 +48,8 @@ import { conditionOf, targetsPath, wordsOf } from "./where.js";
  */
 
 const TARGETS_MS = 2_000;
+/** The same request within this time is a second tap or key press, not a second action. */
+const REPEAT_MS = 1_000;
 
 const EMPTY = {
   name: "",
@@ -58,6 +66,18 @@ export class SendDialog extends Component {
 
   /** @type {Form} */
   state = { kind: "event", sending: undefined, ...EMPTY };
+
+  #last = { request: "", ms: 0 };
+
+  componentDidMount() {
+    addEventListener(TOKEN_CHANGE, () => {
+      this.#last.request = "";
+      const text = "The page uses this token now. Nothing was sent yet";
+      for (const kind of /** @type {const} */ (["event", "query"])) {
+        if (this.state[kind]?.needsToken) this.setState({ [kind]: { text } });
+      }
+    });
+  }
 
   /** @param {Props} before */
   componentDidUpdate(before) {
@@ -77,13 +97,18 @@ export class SendDialog extends Component {
   }
 
   /**
-   * An edit of a query also fixes its members, so that the page's selection no longer changes them.
-   *
-   * @param {{ target: HTMLInputElement }} event
+   * Once a query is written or sent, the page's selection no longer changes its members. That does
+   * not apply to "all", which is only the lack of a selection.
    */
+  #keptWhere() {
+    const { kind, where } = this.state;
+    return where ?? (kind === "query" && this.#where() || undefined);
+  }
+
+  /** @param {{ target: HTMLInputElement }} event */
   #edit = ({ target }) =>
     this.setState({
-      ...this.state.kind === "query" && { where: this.#where() },
+      ...target.name !== "kind" && { where: this.#keptWhere() },
       [target.name]: target.value,
     });
 
@@ -92,21 +117,25 @@ export class SendDialog extends Component {
     event.preventDefault();
     const { kind, payload } = this.state;
     const name = this.state.name.trim();
+    const conditions = wordsOf(this.#where());
+    const request = JSON.stringify([kind, name, payload, conditions]);
+    const { timeStamp: ms } = event;
+    if (request === this.#last.request && ms - this.#last.ms < REPEAT_MS) {
+      return;
+    }
+    this.#last = { request, ms };
     const sending = new AbortController();
     /** @type {Outcome} */
     let last = { text: `Sending ${name}…` };
     /** @param {Outcome} outcome */
     const show = (outcome) => this.setState({ [kind]: last = outcome });
-    const where = kind === "query" ? this.#where() : this.state.where;
-    this.setState({ name, where, sending, [kind]: last });
+    this.setState({ name, where: this.#keptWhere(), sending, [kind]: last });
     try {
       if (kind === "event") {
-        const body = { name, payload, coalesce: false };
-        await ask("v1/events", postOf(body, sending.signal));
+        await ask("v1/events", postOf({ name, payload }, sending.signal));
         show({ text: `Sent ${name}` });
       } else {
-        const body = { name, payload, conditions: wordsOf(this.#where()) };
-        await runQuery(body, sending.signal, show);
+        await runQuery({ name, payload, conditions }, sending.signal, show);
       }
     } catch (error) {
       show(failedOutcome(name, error, last.answers));
@@ -168,18 +197,24 @@ export class SendDialog extends Component {
               />
             `}
           <footer>
-            <p role="status" class=${outcome?.hasFailed ? "failed" : ""}>
-              ${outcome?.text}
-            </p>
             <button
-              type="button"
-              onClick=${() => sending ? sending.abort() : this.setState(EMPTY)}
-            >${sending ? "Stop waiting" : "Clear"}</button>
-            <button type="submit" class="main" disabled=${sending !==
-              undefined}>
+              type="button" disabled=${!sending} onClick=${() =>
+                sending?.abort()}
+            >Stop waiting</button>
+            <button
+              type="button" disabled=${!!sending} onClick=${() =>
+                this.setState(EMPTY)}
+            >Clear</button>
+            <button type="submit" class="main" disabled=${!!sending}>
               Send ${kind}
             </button>
           </footer>
+          <p role="status" class=${outcome?.hasFailed ? "failed" : ""}>
+            ${outcome?.text}
+          </p>
+          ${sending && html`
+            <p class="note">To send more, wait for the results, or press Stop waiting.</p>
+          `}
           <${Answers} answers=${outcome?.answers} />
         </form>
         ${outcome?.needsToken && html`<${TokenForm} />`}
@@ -204,7 +239,7 @@ function targets({ answer, error, isCurrent }) {
 /**
  * Sends a query, and shows its results as they arrive.
  *
- * @param {{ name: string }} body
+ * @param {{ name: string, payload: string, conditions: string[] }} body
  * @param {AbortSignal} signal
  * @param {(outcome: Outcome) => void} show
  * @throws if the stream ends before the query
@@ -252,7 +287,11 @@ function finalOutcome(name, { ok, sent, results, away }) {
  * @returns {Outcome}
  */
 function failedOutcome(name, error, answers) {
-  if (isOutcomeKnown(error)) return { ...failureOf(error), hasFailed: true };
+  if (isOutcomeKnown(error)) {
+    if (!error.problem.sent) return { ...failureOf(error), hasFailed: true };
+    // The browser has repeated the request, and the agent cannot give the first answer again.
+    answers = [];
+  }
   return {
     text: answers === undefined
       ? `It is unknown whether ${name} was sent. Its handlers may have run`
@@ -282,12 +321,13 @@ const Answers = pure(
 
 const AnswerRow = pure((/** @type {{ answer: Answer }} */ { answer }) => {
   const { node, state, output = "", stderr = "", error, truncated } = answer;
-  const text = [output, stderr, truncated ? "(some output is missing)" : ""]
+  const text = [output, stderr]
     .map((each) => each.trimEnd()).filter((each) => each !== "").join("\n");
   return html`
     <li>
       <${Mark} kind=${{ ok: "ok", waiting: "gap" }[state] ?? "missing"} />
       <b><bdi>${node}</bdi></b> ${state} <i>${error}</i>
+      ${truncated && html`<i>${" "}(some output is missing)</i>`}
       ${text !== "" && html`<pre>${text}</pre>`}
     </li>
   `;

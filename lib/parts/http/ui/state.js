@@ -13,7 +13,7 @@
  *
  * @typedef {object} Entry an event in the timeline
  * @property {string} id
- * @property {number} ms wall clock
+ * @property {number} [ms] on the agent's clock; a gap has none
  * @property {string} kind selects its icon
  * @property {readonly string[]} names members, or the name of the event
  * @property {string} text what happened, or the payload
@@ -50,7 +50,8 @@
  * @property {Report | undefined} report absent until it arrives
  * @property {string | undefined} role the only role whose members are listed
  * @property {ReadonlyMap<string, Member>} members
- * @property {number | undefined} heardMs when the members and the report last arrived
+ * @property {number | undefined} heardMs when the page asked for the members and the report that it
+ * has, on the browser's clock
  * @property {Held | undefined} held
  * @property {import("./requests.js").Failure | undefined} failure why the page is
  * disconnected
@@ -66,28 +67,31 @@
  * @property {string | undefined} selected the member in the middle of the map
  * @property {boolean} isSending whether the dialog is open
  * @property {string} tab the panel that a phone shows
- * @property {number} nowMs
  */
 
-/** @type {State} */
-export const INITIAL = {
+/** What the page has from its polls, before the first one. */
+export const NOTHING_HEARD = {
   report: undefined,
-  role: undefined,
   members: new Map(),
   heardMs: undefined,
   held: undefined,
-  failure: undefined,
-  eventsError: undefined,
   self: "",
-  entries: [],
-  showsInternal: false,
   coordinates: new Map(),
   checks: [],
   facts: [],
+};
+
+/** @type {State} */
+export const INITIAL = {
+  ...NOTHING_HEARD,
+  role: undefined,
+  failure: undefined,
+  eventsError: undefined,
+  entries: [],
+  showsInternal: false,
   filter: "",
   hidden: new Set(),
   selected: undefined,
   isSending: false,
   tab: "members",
-  nowMs: Date.now(),
 };

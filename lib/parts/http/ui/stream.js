@@ -63,7 +63,10 @@ export async function follow(path, onMessage, onState) {
     }
     if (signal.reason === HIDDEN) continue;
     ending.abort();
-    onState(failureOf(error));
+    const failure = failureOf(error);
+    // The page drops the events that it may no longer read, so a new token gets them all again.
+    if (failure.needsToken) lastId = "";
+    onState(failure);
     // The backoff ends early when the page becomes visible or the network returns.
     const wakers = [VISIBILITY_CHANGE, "online", TOKEN_CHANGE];
     await next(wakers, AbortSignal.timeout(backoffMs));

@@ -49,6 +49,7 @@ export const Timeline = pure((/** @type {Props} */ props) => {
   const entries = props.entries.filter((each) =>
     showsInternal || !each.isInternal
   );
+  let lastDay = "";
   return html`
     <section id="events" class="panel" aria-labelledby="events-title">
       <header>
@@ -65,11 +66,10 @@ export const Timeline = pure((/** @type {Props} */ props) => {
         </p>
       `}
       <ol tabindex="0" aria-label="Recent events">
-        ${entries.map((entry, i) => {
-          const day = dayText(entry.ms);
-          const above = entries[i - 1];
-          const beginsDay = above === undefined || dayText(above.ms) !== day;
-          const props = { entry, day: beginsDay ? day : undefined };
+        ${entries.map((entry) => {
+          const day = entry.ms === undefined ? lastDay : dayText(entry.ms);
+          const props = { entry, day: day === lastDay ? undefined : day };
+          lastDay = day;
           return html`<${Row} key=${entry.id} ...${props} />`;
         })}
       </ol>
@@ -84,7 +84,9 @@ const Row = pure(
     return html`
       ${day && html`<li class="day">${day}, UTC</li>`}
       <li class=${kind}>
-        <time datetime=${new Date(ms).toISOString()}>${clockText(ms)}</time>
+        ${ms !== undefined && html`
+          <time datetime=${new Date(ms).toISOString()}>${clockText(ms)}</time>
+        `}
         <${Mark} kind=${kind} />
         <span>
           ${isCustom && html`<i>${kind}</i>${" "}`}
@@ -106,6 +108,7 @@ function Chart({ entries, end }) {
   /** @type {Map<number, Entry[]>} */
   const buckets = new Map();
   for (const entry of entries) {
+    if (entry.ms === undefined) continue;
     const at = BUCKETS - (end - Math.floor(entry.ms / BUCKET_MS));
     if (at < 0) break;
     buckets.set(at, [...buckets.get(at) ?? [], entry]);

@@ -2,10 +2,21 @@
 
 import { Component } from "preact";
 import { html, prose } from "./html.js";
-import { tokenAdvice, useToken } from "./requests.js";
+import { TOKEN_CHANGE, tokenAdvice, useToken } from "./requests.js";
 
 /** @extends {Component<{}, { error: string | undefined, isUsed: boolean }>} */
 export class TokenForm extends Component {
+  /** A good token may also come from another form, or from the address. */
+  #dropError = () => this.setState({ error: undefined });
+
+  componentDidMount() {
+    addEventListener(TOKEN_CHANGE, this.#dropError);
+  }
+
+  componentWillUnmount() {
+    removeEventListener(TOKEN_CHANGE, this.#dropError);
+  }
+
   /** @param {SubmitEvent} event */
   #submit = async (event) => {
     event.preventDefault();

@@ -3,9 +3,14 @@
  * and applies them, so that they mean the same as everywhere else.
  */
 
-/** @param {string} text */
+/** A word, which may be in quotes as a whole or after its `=`. Phones type curly quotes. */
+const WORD = /([^\s="'“‘]*=)?["'“‘](.*?)["'”’](?!\S)|\S+/g;
+
+/** @param {string} text such as `role=web dc="New York"` */
 export function wordsOf(text) {
-  return text.split(/\s+/).filter((word) => word !== "");
+  return [...text.matchAll(WORD)].map(([word, key = "", quoted]) =>
+    quoted === undefined ? word : key + quoted
+  );
 }
 
 /**
@@ -30,6 +35,6 @@ export function targetsPath(conditions, left) {
  */
 export function conditionOf(key, value) {
   const escaped = value.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")
-    .replace(/\s/g, (space) => `\\x{${space.charCodeAt(0).toString(16)}}`);
+    .replace(/[\s"'“‘]/g, (char) => `\\x{${char.charCodeAt(0).toString(16)}}`);
   return `${key}=${escaped || "^$"}`;
 }

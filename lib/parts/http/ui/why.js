@@ -36,6 +36,18 @@ function statesText(answer) {
 /** @param {{ member: import("./state.js").Member, nowMs: number }} props */
 export function Why({ member, nowMs }) {
   const { name, status, kind, traffic, tags, sinceMs } = member;
+  // A browser resolves these names in a path, even if they are escaped.
+  if (name === "." || name === "..") {
+    const text =
+      `A browser cannot ask about a member of this name. Run \`serf why ${name}\`.`;
+    return html`
+      <tr class="why">
+        <td colspan="5">
+          <p>${prose(text)}</p>
+        </td>
+      </tr>
+    `;
+  }
   const version = JSON.stringify([kind, traffic, tags, sinceMs]);
   const path = `v1/why/${encodeURIComponent(name)}`;
   const isFailing = Object.keys(tags).some((key) => /^check(\.|$)/.test(key));
@@ -51,14 +63,15 @@ export function Why({ member, nowMs }) {
   return html`
     <tr class="why">
       <td colspan="5">
-        <${Actions} ...${{ name, version }} />
-        <${Polled}
-          path=${status === "alive" ? `${path}/checks` : undefined}
-          everyMs=${isFailing ? FAILING_MS : QUIET_MS}
-          costOf=${queriesFor} version=${version} draw=${drawAll}
-        />
-      </td>
-    </tr>
+        <${Actions} ...${{ name, version }}>
+          <${Polled}
+            path=${status === "alive" ? `${path}/checks` : undefined}
+            everyMs=${isFailing ? FAILING_MS : QUIET_MS}
+            costOf=${queriesFor} version=${version} draw=${drawAll}
+          />
+          <//>
+          </td>
+          </tr>
   `;
 }
 

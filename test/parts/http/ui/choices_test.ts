@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { choiceOf, hashOf } from "../../../../lib/parts/http/ui/address.js";
 import { Ages } from "../../../../lib/parts/http/ui/ages.js";
 import { overallStatusOf } from "../../../../lib/parts/http/ui/overall_status.js";
-import { conditionOf } from "../../../../lib/parts/http/ui/where.js";
+import { conditionOf, wordsOf } from "../../../../lib/parts/http/ui/where.js";
 
 function member(
   name: string,
@@ -82,7 +82,6 @@ Deno.test("the header is green only if the page knows that all is well", () => {
   const report = { level: "ok", text: "", roles: [], plugins: [] } as const;
   const well = {
     report,
-    failure: undefined,
     held: undefined,
     checks: [],
     members: mapOf(member("a"), member("b")),
@@ -90,22 +89,22 @@ Deno.test("the header is green only if the page knows that all is well", () => {
   const levels = [
     {},
     { report: undefined },
-    { failure: { text: "", needsToken: false } },
+    { report: { ...report, doubt: "This agent has not met the cluster" } },
     { checks: [{ name: "alone", ok: false, text: "Is alone" }] },
     { members: mapOf(member("a")) },
-  ].map((change) => overallStatusOf({ ...well, ...change }).level);
-  assert.deepEqual(levels, ["ok", "unknown", "unknown", "warn", "unknown"]);
+  ].map((change) => overallStatusOf({ ...well, ...change }, false).level);
+  assert.deepEqual(levels, ["ok", "unknown", "warn", "warn", "unknown"]);
+  assert.equal(overallStatusOf(well, true).level, "unknown");
 });
 
 Deno.test("the header shows failed members before the report has them", () => {
   const textWith = (...members: ReturnType<typeof member>[]) =>
     overallStatusOf({
       report: { level: "ok", text: "", roles: [], plugins: [] },
-      failure: undefined,
       held: undefined,
       checks: [],
       members: mapOf(...members),
-    }).text;
+    }, false).text;
   assert.equal(
     textWith(member("a"), member("b", "failed"), member("c", "critical")),
     "2 members with a fault",
@@ -114,6 +113,30 @@ Deno.test("the header shows failed members before the report has them", () => {
     textWith(member("a"), member("b", "failed", { drain: "yes" })),
     "All is well: 2 members",
   );
+});
+
+Deno.test("an agent gives no verdict on others while it is alone", () => {
+  const role = { role: "web", level: "fail", text: "b has failed" } as const;
+  const counts = { servers: 1, healthy: 0, details: [], members: [] };
+  const roles = [{ ...role, ...counts }];
+  const textWith = (other: ReturnType<typeof member>) =>
+    overallStatusOf({
+      report: { level: "fail", text: "", doubt: "Why", roles, plugins: [] },
+      held: undefined,
+      checks: [],
+      members: mapOf(member("a"), other),
+    }, false).text;
+  assert.equal(textWith(member("b", "unreachable")), "This agent is alone");
+  assert.equal(textWith(member("b")), "2 problems");
+});
+
+Deno.test("wordsOf() keeps a quoted value together", () => {
+  assert.deepEqual(
+    wordsOf(` dc="New York" 'a=b c' x!=“d e” by=o'brien it's "f g" y="open`),
+    ["dc=New York", "a=b c", "x!=d e", "by=o'brien", "it's", "f g", 'y="open'],
+  );
+  const condition = conditionOf("role", '"a"');
+  assert.deepEqual(wordsOf(condition), [condition]);
 });
 
 Deno.test("conditionOf() selects exactly one value", () => {
