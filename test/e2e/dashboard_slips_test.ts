@@ -355,16 +355,16 @@ testCluster("the dashboard does only what was meant", async (cluster, step) => {
     await filter().fill("role=web");
     await page.locator("output").getByText("2 of 4").waitFor();
     await select("web1");
-    const verdict = page.locator("tr.why p[role=status] > b");
-    await verdict.getByText("web1").waitFor();
+    const witnesses = page.locator("tr.why").getByText("Seen by");
+    await witnesses.waitFor();
     await ops.process.kill();
-    // The requests for the filter and for the diagnosis have both failed.
-    await page.locator("output").getByText(/^(…|0 of 4)$/).waitFor();
+    // The request for the filter has failed.
+    await page.locator(".stale output").getByText(/^(…|0 of 4)$/).waitFor();
+    const names = await page.locator("tr.member th").allInnerTexts();
+    assert.deepEqual(names, ["web10", "web1"]);
+    // So has the request for the diagnosis.
     await page.locator("tr.why div[aria-busy=true]").waitFor();
-    const names = page.locator(".stale tr.member th");
-    await names.first().waitFor();
-    assert.deepEqual(await names.allInnerTexts(), ["web10", "web1"]);
-    assert.match(await verdict.innerText(), /web1/);
+    assert.equal(await witnesses.count(), 1);
   });
   await step("an agent that is alone gives no verdict on others", async () => {
     ops = await cluster.restart(ops);

@@ -39,7 +39,7 @@ export function Why({ member, nowMs }) {
   // A browser resolves these names in a path, even if they are escaped.
   if (name === "." || name === "..") {
     const text =
-      `A browser cannot ask about a member of this name. Run \`serf why ${name}\`.`;
+      `A browser cannot ask about a member of this name. \`serf why ${name}\` explains it.`;
     return html`
       <tr class="why">
         <td colspan="5">
