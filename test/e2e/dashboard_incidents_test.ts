@@ -410,7 +410,9 @@ backend web
       for (const agent of others) agent.signal("SIGSTOP");
       try {
         ops = await cluster.restart(ops, { join: [] });
-        await row("web2").waitFor({ state: "detached" });
+        // The row is gone at first, and has failed once the agent gives up on its snapshot.
+        await row("web2").locator(".status").getByText("critical")
+          .waitFor({ state: "detached" });
         await page.getByText("Live", { exact: true }).waitFor();
       } finally {
         for (const agent of others) agent.signal("SIGCONT");
