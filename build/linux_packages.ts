@@ -184,6 +184,10 @@ async function installedFiles(
     copied("usr/lib/serf/as-root.conf", "systemd/as-root.conf"),
     copied(SERF_ROOT, "root/serf-root", true),
     copied("usr/libexec/serf/upgrade", "linux/upgrade", true),
+    copied("usr/lib/serf/patching/patch-role", "patching/patch-role", true),
+    ...["patch.json", "patch.service", "50-serf-patch.rules"].map((name) =>
+      copied(`usr/lib/serf/patching/${name}`, `patching/${name}`)
+    ),
     ...await Promise.all(common.map((file) => installed(file, zshFolder))),
   ];
 }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { read } from "../packaging/tools.ts";
 import { type Cluster, testCluster } from "../tools/e2e/harness.ts";
-import { type Outcome, run } from "../tools/run.ts";
+import { type Outcome, ROOT, run } from "../tools/run.ts";
 import { commandOf } from "../tools/serf.ts";
 
 /** Creates the command `serf` in the cluster's folder, and returns that folder. */
@@ -20,6 +20,13 @@ function installSerf(cluster: Cluster, flags = ""): string {
 
 function pathWith(folder: string): string {
   return `${folder}:${Deno.env.get("PATH")}`;
+}
+
+function patchRole(
+  role: string,
+  env: Record<string, string>,
+): Promise<Outcome> {
+  return run([`${ROOT}/packaging/patching/patch-role`, role, "0"], { env });
 }
 
 testCluster(
@@ -70,9 +77,6 @@ testCluster(
   "patch-role leaves the drains alone that begin during its run",
   async (cluster) => {
     const cwd = installSerf(cluster);
-    const [, script = ""] = /^install .*patch-role << 'END'\n([^]*?)^END$/m
-      .exec(read("docs/guides/patching.md")) ?? [];
-    cluster.writeFile("patch-role", script.replaceAll("sleep 10", "sleep 0"));
     const lb = await cluster.start({ kind: "ours", name: "lb" });
     const env = { PATH: pathWith(cwd), SERF_RPC_ADDR: lb.rpc.text };
     // While web1 is patched, a colleague drains it, and two servers that come later.
@@ -112,11 +116,8 @@ testCluster(
       "lb knows all",
       async () => await members() === names.join(" "),
     );
-    const { code, stdout, stderr } = await run(["bash", "patch-role", "web"], {
-      cwd,
-      env,
-    });
-    assert.equal(code, 0, stdout + stderr);
+    const { code, stdout, stderr } = await patchRole("web", env);
+    assert.equal(code, 3, stdout + stderr);
     assert.match(stderr, /^Warning: .*reason/m);
     assert.equal(await members("-tag=drain=yes"), "web1 web2 web3");
     assert.equal(Deno.readTextFileSync(`${cwd}/patched`), "web1\nweb4\nweb5\n");
@@ -125,6 +126,101 @@ testCluster(
       "web2",
       "web3",
     ]);
+  },
+  { needs: ["bash", "jq"] },
+);
+
+testCluster(
+  "patch-role needs a token for its handlers, and reports a server that is off",
+  async (cluster) => {
+    const cwd = installSerf(cluster);
+    const PATH = pathWith(cwd);
+    const create = async (name: string, scope: string): Promise<string> => {
+      const flags = [`-allow=${scope}`, `-tokens-file=${cwd}/tokens`];
+      const made = await run([
+        `${cwd}/serf`,
+        "token",
+        "create",
+        name,
+        ...flags,
+      ]);
+      assert.equal(made.code, 0, made.stderr);
+      return made.stdout;
+    };
+    const token = await create("handlers", "tags:check");
+    const { event_handlers: shipped } = JSON.parse(
+      read("packaging/patching/patch.json"),
+    ) as { event_handlers: string[] };
+    const ready = shipped.find((each) => each.startsWith("query:ready=")) ?? "";
+    const lb = await cluster.start({ kind: "ours", name: "lb" });
+    const start = (name: string) => {
+      const settings = {
+        allow_drain: true,
+        snapshot_path: `${cwd}/${name}.snapshot`,
+        checks: [{ name: "web", exec: "true" }],
+        event_handlers: [
+          `query:patch=echo ${name} >> '${cwd}/patched'`,
+          "query:reboot=true",
+          ready.replace("=", `=. '${cwd}/${name}.env'; `)
+            .replace("/run/", `${cwd}/`),
+        ],
+      };
+      const file = cluster.writeFile(`${name}.json`, JSON.stringify(settings));
+      return cluster.start({
+        kind: "ours",
+        name,
+        tags: { role: "web" },
+        join: [lb.gossip.text],
+        extraArgs: [`-config-file=${file}`],
+        env: { PATH, HOME: cwd },
+      });
+    };
+    const [web1, web2] = [await start("web1"), await start("web2")];
+    cluster.writeFile("web1.env", `export SERF_RPC_ADDR=${web1.rpc.text}`);
+    const members = (...flags: string[]) =>
+      lb.succeed("ours", "members", flags);
+    await cluster.eventually(
+      "lb knows web2",
+      async () => /web2/.test(await members()),
+    );
+    await web2.succeed("ours", "leave");
+    await cluster.eventually(
+      "web2 has left",
+      async () => /web2.*left/.test(await members()),
+    );
+    Deno.writeTextFileSync(
+      `${cwd}/web1.json`,
+      Deno.readTextFileSync(`${cwd}/web1.json`)
+        .replace("{", `{"tokens_file":"${cwd}/tokens",`),
+    );
+    await web1.succeed("ours", "reload");
+    const env = { PATH, SERF_RPC_ADDR: lb.rpc.text };
+
+    const refused = await patchRole("web", env);
+    assert.equal(refused.code, 1, refused.stdout);
+    assert.match(
+      refused.stderr,
+      /Authentication required[^]*web1 is NOT patched/,
+    );
+    assert.doesNotMatch(await members(), /drain/);
+
+    Deno.mkdirSync(`${cwd}/.config/serf`, { recursive: true });
+    Deno.writeTextFileSync(`${cwd}/.config/serf/token`, token, { mode: 0o600 });
+    const partly = await patchRole("web", env);
+    assert.equal(partly.code, 3, partly.stdout + partly.stderr);
+    assert.match(
+      partly.stdout,
+      /^web1 is patched\nweb2 is NOT patched.*left\n$/m,
+    );
+
+    await lb.succeed("ours", "force-leave", ["-prune", "web2"]);
+    await cluster.eventually(
+      "web2 is forgotten",
+      async () => !/web2/.test(await members()),
+    );
+    assert.equal((await patchRole("web", env)).code, 0);
+    assert.equal(Deno.readTextFileSync(`${cwd}/patched`), "web1\nweb1\n");
+    assert.equal((await patchRole("wep", env)).code, 1);
   },
   { needs: ["bash", "jq"] },
 );

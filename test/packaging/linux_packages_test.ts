@@ -12,6 +12,7 @@ const FILES = [
   ...["/usr/bin/serf", "/etc/serf/00-service.json"],
   "/usr/lib/systemd/system/serf.service",
   ...["/usr/libexec/serf/serf-root", "/usr/libexec/serf/upgrade"],
+  "/usr/lib/serf/patching/patch-role",
   ...["/usr/share/man/man1/serf.1.gz", "/usr/share/man/man5/serf-config.5.gz"],
   "/usr/share/bash-completion/completions/serf",
   "/usr/share/fish/vendor_completions.d/serf.fish",
