@@ -2,13 +2,14 @@
  * A Debian machine to install packages on, with a copy of this machine's files (`host_copy.ts`).
  * It has a loopback of its own and no other network, only its own processes, and as its init
  * either systemd or a shell that only reaps orphans.
- * With systemd it can reboot: its processes, mounts and /run are new, and its files and
+ * With systemd it can reboot, also after a time off: its processes, mounts and /run are new, and its files and
  * its network stay. `debian_cluster.ts` connects several of them.
  *
  * Needs root on Debian, and `unshare`, `nsenter` and `ip`.
  */
 
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { linuxPackages } from "../../build/linux_packages.ts";
 import { commonFiles } from "../../build/package.ts";
 import { VERSION } from "../../lib/kit/version.ts";
@@ -109,6 +110,8 @@ exec 3>&2 2> /dev/null
 until (exec unshare -m -p -i -f sh -ec "$2" sh "$1" "$3" 2>&3 3>&-); do
   [ $? = 129 ]
   unshare -m sh -ec "$4" sh "$1"
+  [ ! -e root/off ] || mv root/off off
+  while [ -e off ]; do sleep 0.1; done
 done`;
 
 /** The machines that an interrupt must remove. */
@@ -204,12 +207,14 @@ export class DebianMachine implements AsyncDisposable {
       const { code } = await this.run("test ! -e /upper && test -e /usr");
       return code === 0;
     });
-    if (this.#hasSystemd) {
-      await until("systemd has started", async () => {
-        const { stdout } = await this.run("systemctl is-system-running");
-        return /running|degraded/.test(stdout);
-      });
-    }
+    if (this.#hasSystemd) await this.#waitForSystemd();
+  }
+
+  async #waitForSystemd(): Promise<void> {
+    await until("systemd has started", async () => {
+      const { stdout } = await this.run("systemctl is-system-running");
+      return /running|degraded/.test(stdout);
+    });
   }
 
   /**
@@ -221,6 +226,21 @@ export class DebianMachine implements AsyncDisposable {
     if (!this.#hasSystemd) return first;
     const init = childOf(childOf(first));
     return processFile(init, "comm") === "systemd\n" ? init : 0;
+  }
+
+  /**
+   * Shuts a machine with systemd down. Its address stays on the network.
+   *
+   * @returns a function that boots it again
+   */
+  async switchOff(): Promise<() => Promise<void>> {
+    const mark = `/proc/${childOf(this.#child.pid)}/cwd/off`;
+    await this.run("touch /off; systemctl reboot");
+    await until("the machine is off", () => existsSync(mark));
+    return async () => {
+      Deno.removeSync(mark);
+      await this.#waitForSystemd();
+    };
   }
 
   /** Puts our package there, without installing it. */
