@@ -9,13 +9,13 @@
 
   tasks:
     - name: Stop if no check could show that the server works afterwards
-      ansible.builtin.shell: "{{ serf_command }} check run"
+      ansible.builtin.command: serf check run
       register: health
       changed_when: false
       failed_when: health.rc > 2
 
     - name: Drain the server
-      ansible.builtin.shell: "{{ serf_command }} drain -wait -format=json"
+      ansible.builtin.command: serf drain -wait -format=json
       register: drain
       # With 3, the server is drained, but some connections are still open.
       failed_when: drain.rc not in [0, 3]
@@ -33,12 +33,12 @@
     # Put your own tasks here.
     - name: Restart the application
       ansible.builtin.systemd:
-        name: web
+        name: "{{ serf_app_unit | default('web') }}"
         state: restarted
 
     # Until the checks run again, the agent and HAProxy report the state before the tasks.
     - name: Wait until the server is healthy
-      ansible.builtin.shell: "{{ serf_command }} check run"
+      ansible.builtin.command: serf check run
       register: health
       changed_when: false
       failed_when: health.rc > 1
@@ -47,12 +47,12 @@
       delay: 2
 
     - name: Look for a drain that somebody has added meanwhile
-      ansible.builtin.shell: "{{ serf_command }} info -format=json"
+      ansible.builtin.command: serf info -format=json
       register: info
       changed_when: false
 
     # A drain that was there before, or has a reason, belongs to somebody else.
     - name: End the drain, and wait until the server gets traffic
-      ansible.builtin.shell: "{{ serf_command }} drain -wait -undo"
+      ansible.builtin.command: serf drain -wait -undo
       # Exit code 3 stops the play too: a load balancer has missed this, and would miss the next drain.
       when: drain is changed and 'drain.reason' not in (info.stdout | from_json).tags

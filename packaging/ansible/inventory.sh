@@ -1,6 +1,6 @@
 #!/bin/sh
 # An inventory for Ansible, from the agent on this machine. Each role becomes a group, such as
-# role_web, with its live members. Needs jq, and SERF_RPC_AUTH if the agent has tokens.
+# role_web, with its live members. Needs jq, and a token if the agent has tokens.
 set -e
 
 # Members choose their own names, and Ansible would evaluate a template in a name.

@@ -1,19 +1,19 @@
 # Installs, changes and upgrades the agents. docs/guides/automation.md explains it.
 
-- name: Set up Serf
+- name: Set up the agents
   hosts: all
   become: true
   gather_facts: false
   serial: "{{ batch | default(1) }}"
   any_errors_fatal: true
+  vars_files: [derived.yml]
   vars:
-    serf_settings: "{{ serf_common_settings | combine(serf_group_settings | default({})) }}"
     reload_result: "{{ reload.stdout | default('{}', true) | from_json }}"
     running: "{{ info.stdout | from_json }}"
     needs_restart: >-
       {{ running.agent.serf_release | default('') != serf_release
       or reload_result.need_restart | default([]) | length > 0
-      or agent_group.rc | default(0) != 0 }}
+      or agent_permissions.rc | default(0) != 0 }}
 
   tasks:
     - name: Copy the package
@@ -41,33 +41,46 @@
         force: false
       diff: false
 
-    - name: Write root's token
-      ansible.builtin.copy:
-        src: root-token
-        dest: /root/serf-token
-        mode: "0600"
-      diff: false
+    - name: Set up the tokens
+      ansible.builtin.import_tasks: tasks/tokens.yml
 
-    - name: Write the tokens file
-      ansible.builtin.copy:
-        src: tokens
-        dest: /etc/serf/tokens
-        group: serf
-        mode: "0640"
-
-    # With -user, the check could not read Ansible's temporary file. With -config-dir, it
-    # would read the old file too, and find each health check twice.
-    - name: Write the settings
-      ansible.builtin.copy:
-        content: "{{ serf_settings | to_nice_json }}\n"
-        dest: /etc/serf/serf.json
-        group: serf
-        mode: "0640"
-        validate: serf agent -check -config-file=%s
-
-    - name: Set up HAProxy
-      ansible.builtin.import_tasks: haproxy.yml
+    - name: Prepare for HAProxy
+      ansible.builtin.import_tasks: tasks/balancer.yml
       when: "'balancers' in group_names"
+
+    - name: Set up deploys and pushed files
+      ansible.builtin.import_tasks: tasks/application.yml
+
+    - name: Set up patching
+      ansible.builtin.import_tasks: tasks/patching.yml
+      when: serf_patched_groups is defined
+
+    - name: Give the agent its groups
+      ansible.builtin.user:
+        name: serf
+        groups: "{{ serf_groups }}"
+        append: true
+      when: serf_groups | length > 0
+
+    - name: Make a directory for changes to the agent's unit
+      ansible.builtin.file:
+        path: /etc/systemd/system/serf.service.d
+        state: directory
+        mode: "0755"
+
+    - name: Let handlers write to the application's directories
+      ansible.builtin.template:
+        src: playbook.conf.j2
+        dest: /etc/systemd/system/serf.service.d/playbook.conf
+        mode: "0644"
+
+    # At a live site, takeover.yml adds HAProxy's plug-ins when all agents run.
+    - name: Write the settings
+      ansible.builtin.import_tasks: tasks/settings.yml
+      vars:
+        settings: >-
+          {{ serf_settings | combine({'plugins': serf_settings.plugins | default([]) | reject('in', haproxy_plugins) | list})
+          if haproxy_is_hand_written else serf_settings }}
 
     - name: Check all settings together, as the agent's user
       ansible.builtin.command: serf agent -check -user=serf -config-dir=/etc/serf
@@ -82,22 +95,21 @@
             name: serf
             state: started
             enabled: true
+            daemon_reload: true
 
-        - name: Ask whether the running agent has HAProxy's group
+        - name: Ask whether the running agent has its groups and directories
           ansible.builtin.shell: >-
-            grep ^Groups: /proc/$(systemctl show --value -p MainPID serf)/status |
-            grep -qw $(getent group haproxy | cut -d: -f3)
-          register: agent_group
+            grep -qzx PLAYBOOK_PERMISSIONS={{ serf_permissions_digest }}
+            /proc/$(systemctl show --value -p MainPID serf)/environ
+          register: agent_permissions
           changed_when: false
           failed_when: false
           check_mode: false
-          when: "'balancers' in group_names"
 
         # -pid reaches an agent that does not know root's new token yet. A failure counts
         # below, unless a restart resolves it.
         - name: Reload the agent
-          ansible.builtin.shell: >-
-            {{ serf_command }} reload -format=json -pid=$(systemctl show --value -p MainPID serf)
+          ansible.builtin.shell: serf reload -format=json -pid=$(systemctl show --value -p MainPID serf)
           register: reload
           changed_when: reload_result.changed | default([]) | length > 0
           failed_when: false
@@ -108,7 +120,7 @@
           delay: 1
 
         - name: Ask the agent
-          ansible.builtin.shell: "{{ serf_command }} info -format=json"
+          ansible.builtin.command: serf info -format=json
           register: info
           changed_when: false
           check_mode: false
@@ -143,7 +155,7 @@
           when: needs_restart
 
         - name: Wait until the agent has found the cluster
-          ansible.builtin.shell: "{{ serf_command }} info -format=json"
+          ansible.builtin.command: serf info -format=json
           register: info
           changed_when: false
           check_mode: false
@@ -153,7 +165,30 @@
           ignore_errors: true
 
         - name: Stop if it has not, and say why
-          ansible.builtin.shell: "{{ serf_command }} doctor"
+          ansible.builtin.command: serf doctor
           failed_when: true
           check_mode: false
           when: info is failed
+
+# This comes last, so that HAProxy gets a new file only when the agents of its servers run.
+- name: Set up HAProxy
+  hosts: balancers
+  become: true
+  gather_facts: false
+  serial: 1
+  any_errors_fatal: true
+  vars_files: [derived.yml]
+  tags: apply
+
+  tasks:
+    - name: Take over a live site
+      ansible.builtin.include_tasks: tasks/takeover.yml
+      when: haproxy_is_hand_written or haproxy_takeover.stat.exists
+
+    - name: Write HAProxy's file
+      ansible.builtin.import_tasks: tasks/haproxy.yml
+
+    - name: End the takeover
+      ansible.builtin.command:
+        cmd: mv /etc/haproxy/haproxy.cfg.takeover /etc/haproxy/haproxy.cfg.before-serf
+        removes: /etc/haproxy/haproxy.cfg.takeover

@@ -35,6 +35,7 @@ Deno.test({
         ...DEBIAN,
         "packaging/linux/upgrade",
         "packaging/ansible/inventory.sh",
+        "packaging/ansible/deploy.sh",
       ],
     ]);
     assert.equal(code, 0, stdout);
@@ -42,6 +43,7 @@ Deno.test({
       "shellcheck",
       "packaging/compose/deploy.sh",
       "packaging/compose/with-serf.sh",
+      "packaging/patching/patch-role",
       ...filesBelow("test/tools/containers").filter((path) =>
         path.endsWith(".sh")
       ),

@@ -1,14 +1,9 @@
-# The tasks of serf.yml for a load balancer.
-
-- name: Install HAProxy
-  ansible.builtin.apt:
-    name: haproxy
-    cache_valid_time: 86400
+# Writes HAProxy's file from the template, and keeps the agent's servers in it.
 
 - name: Read the servers that the agent has written
   ansible.builtin.command:
     cmd: sed -n '/# BEGIN serf {{ item }}$/,/# END serf {{ item }}$/p' /etc/haproxy/haproxy.cfg
-  loop: "{{ serf_settings.plugins | selectattr('use', 'eq', 'haproxy') | map(attribute='backend') | list }}"
+  loop: "{{ haproxy_backends }}"
   register: haproxy_lines
   changed_when: false
   check_mode: false
@@ -25,11 +20,13 @@
   register: haproxy_file
 
 # Not a handler, which would be lost if a later task failed. systemd reports success even if
-# HAProxy cannot bind an address, so only a new worker shows that the file is in use.
+# HAProxy cannot bind an address, so only a new worker shows that the file is in use. From
+# HAProxy 3.1, that worker exists before it binds, so it must outlast the status "Reloading".
 - name: Reload HAProxy, or put the old file back
   ansible.builtin.shell: |
     master=$(systemctl show --value -p MainPID haproxy)
     workers() { grep -ls "^PPid:[[:space:]]*$master$" /proc/[0-9]*/status; }
+    is_reloading() { systemctl show --value -p StatusText haproxy | grep -q ^Reloading; }
     backup={{ haproxy_file.backup_file | quote }}
     if [ "$master" = 0 ]; then
       systemctl reset-failed haproxy
@@ -37,8 +34,9 @@
     else
       old=$(workers)
       systemctl reload haproxy && for _ in $(seq 30); do
-        workers | grep -qvxF "$old" && exec rm "$backup"
+        new=$(workers | grep -vxF "$old")
         sleep 1
+        [ -n "$new" ] && ! is_reloading && workers | grep -qxF "$new" && exec rm "$backup"
       done
     fi
     mv "$backup" /etc/haproxy/haproxy.cfg
@@ -52,22 +50,3 @@
     name: haproxy
     state: started
     enabled: true
-
-- name: Let root write the servers for the agent
-  ansible.builtin.lineinfile:
-    path: /etc/serf/root-commands
-    line: haproxy -c -f /etc/haproxy/.haproxy.cfg.serf.new
-    create: true
-    mode: "0644"
-
-- name: Start the socket for that
-  ansible.builtin.systemd:
-    name: serf-root.socket
-    state: started
-    enabled: true
-
-- name: Let the agent use HAProxy's socket
-  ansible.builtin.user:
-    name: serf
-    groups: haproxy
-    append: true
