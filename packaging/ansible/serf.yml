@@ -1,5 +1,13 @@
 # Installs, changes and upgrades the agents. docs/guides/automation.md explains it.
 
+# Later plays leave out a machine that is off. If they met it, Ansible 2.14 would skip the last play.
+- name: Find the machines that are up
+  hosts: all
+  gather_facts: false
+  tasks:
+    - name: Connect
+      ansible.builtin.ping:
+
 - name: Set up the agents
   hosts: all
   become: true

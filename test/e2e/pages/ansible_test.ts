@@ -231,11 +231,14 @@ Deno.test("the shipped playbook takes over and runs a site under requests", {
 
   await step("it reloads or restarts, as a change needs", async () => {
     const before = await pids();
+    // A machine that is off must not keep the change from HAProxy.
     await site.type(`
+      echo gone ansible_host=${addressOf(MACHINES.length)} >> hosts.ini
       sed -i 's/timeout client 50s/timeout client 55s/' templates/haproxy.cfg.j2
       echo '  tags: { rack: a }' >> group_vars/balancers.yml
       echo '  disable_coordinates: true' >> group_vars/web.yml
-      ansible-playbook serf.yml`);
+      ansible-playbook serf.yml || [ $? = 4 ]
+      sed -i /^gone/d hosts.ini`);
     const isRestarted = (await pids()).map((pid, i) => pid !== before[i]);
     assert.deepEqual(isRestarted, [false, true, true]);
     assert.match(await site.on("lb", "serf members -name=lb"), /rack=a/);
@@ -251,7 +254,7 @@ Deno.test("the shipped playbook takes over and runs a site under requests", {
       echo '  log_level: loud' >> group_vars/web.yml
       ansible-playbook serf.yml --limit web`);
     assert.notEqual(code, 0, stdout);
-    assert.equal(recap(stdout, "failed"), "web1=1", stdout);
+    assert.equal(recap(stdout, "failed"), "web1=1 web2=0", stdout);
     assert.match(stdout, /Invalid log level/);
     assert.deepEqual(await state(), before);
   });
