@@ -31,6 +31,8 @@ import type { RpcClient } from "../../api/rpc_client.ts";
 import type { PartAgent } from "../part.ts";
 import { selectsOwnMember } from "../plugins/own_member.ts";
 import type { FileExchange } from "../pushed_files/exchange.ts";
+import { FILES_TAG } from "../pushed_files/pushed_status.ts";
+import { membersWithUnknownTags } from "../../serf/query/target_members.ts";
 import { DRAIN } from "../query_definitions.ts";
 import type { RolloutAnswer, RolloutPlan } from "./messages.ts";
 import {
@@ -128,7 +130,8 @@ export class CatchUp {
   }
 
   /** Begins or ends the drain, by what is recorded and settled now. */
-  updateHold(): void {
+  async updateHold(): Promise<void> {
+    await this.#readRecords();
     const missed = this.#firstMissed();
     const reason = missed && behindReason(missed.name);
     if (reason === this.#hold) return;
@@ -147,6 +150,7 @@ export class CatchUp {
     const endMs = monotonicMs() + COMPARE_MS;
     let isCurrent = false;
     while (monotonicMs() < endMs) {
+      if (isOnlyKeeper(agent)) return;
       const refreshed = exchange.refresh(names().map(recordNameOf))
         .then((outcome) => isCurrent = outcome === "current");
       await waitAtMost(endMs - monotonicMs(), refreshed);
@@ -160,8 +164,7 @@ export class CatchUp {
 
   async #step(): Promise<void> {
     const { isFree, deploy, settled, agent } = this.#options;
-    await this.#readRecords();
-    this.updateHold();
+    await this.updateHold();
     const missed = this.#firstMissed();
     if (missed === undefined || this.#hasFailed(missed)) return;
     const isDue = () =>
@@ -191,7 +194,7 @@ export class CatchUp {
    */
   async #awaitDrain(missed: Selecting, isDue: () => boolean): Promise<boolean> {
     const { agent } = this.#options;
-    const check = balancersOf(agent).check(true);
+    const check = balancersOf(agent, missed.ignored).check(true);
     // The load balancers rarely have the drain at once, so the first wait is not worth a warning.
     for (let polls = 0;; polls++) {
       const wait = await check([agent.name]);
@@ -275,8 +278,21 @@ export class CatchUp {
   }
 }
 
+/** Whether the agent has found its cluster, and no other member keeps files, not even an absent one. */
+function isOnlyKeeper(agent: CatchUpAgent): boolean {
+  const { isSynced, engine } = agent.node;
+  return isSynced &&
+    membersWithUnknownTags(engine, monotonicMs()).length === 0 &&
+    agent.members().every(({ name, tags }) =>
+      name === agent.name || !tags.has(FILES_TAG)
+    );
+}
+
 /** Asks the load balancers in the agent's own name. */
-function balancersOf(agent: CatchUpAgent): Balancers {
+function balancersOf(
+  agent: CatchUpAgent,
+  ignored: readonly string[],
+): Balancers {
   const client = localClient(agent, {
     async ask({ command }, args, more) {
       const name = agent.commands.get(command)?.name as keyof RpcHandlers;
@@ -290,5 +306,6 @@ function balancersOf(agent: CatchUpAgent): Balancers {
   });
   return new Balancers(new DrainCluster(client as RpcClient, DRAIN.name), {
     isAwaited: (other) => other !== agent.name,
+    ignored,
   });
 }

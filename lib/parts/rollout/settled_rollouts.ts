@@ -1,8 +1,8 @@
 /**
  * The rollouts that this member need not catch up with (`catch_up.ts`), in `SNAPSHOT.rollouts`.
  *
- * A deploy that succeeds settles its own rollout, and all recorded rollouts of that name. So a
- * canary never returns to the recorded release. Members without `catch_up` keep this file too, so
+ * A deploy that succeeds settles its own rollout, and the older recorded rollouts of that name. So
+ * a canary never returns to the recorded release. Members without `catch_up` keep this file too, so
  * that adding the setting repeats no deploy.
  */
 

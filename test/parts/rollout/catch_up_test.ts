@@ -399,3 +399,85 @@ testVirtual(
     assert.match(n1.log, /snapshot\.rollouts is damaged.*runs again/);
   },
 );
+
+testVirtual(
+  "a catch-up does not settle a rollout that is recorded while it runs",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    site.fleet.deployMs = 20_000;
+    site.fleet.balanceMs = 1;
+    const served = site.watch("n2");
+    const rollout = cluster.at("lb").spawn(
+      "rollout",
+      ...QUICK,
+      WEB,
+      "deploy",
+      "v2",
+    );
+    await cluster.until(
+      "the last wave",
+      () => site.fleet.log.includes("n1 v2"),
+    );
+    await cluster.pause(10_000);
+    await site.add("n2");
+    assert.equal((await outcomeOf(rollout)).code, 3);
+    await cluster.pause(30_000);
+    assert.equal(await site.releasesOf("n2"), "v1 v2");
+    assert.deepEqual([...served], ["v2"]);
+  },
+);
+
+testVirtual(
+  "a member whose handler changes its tags runs each rollout that then selects it",
+  async (cluster) => {
+    const site = await Site.start(cluster, 1, {
+      ...SERVER,
+      tags: { role: "web", at: "a" },
+    });
+    await site.deploy(0, "v2", "-where=at=a");
+    await cluster.at("n0").serf("tags", "-set=at=b");
+    await site.deploy(0, "v3", "-where=at=b");
+    await site.add("n1", { tags: { role: "web", at: "a" } });
+    assert.equal(await site.releasesOf("n1"), "v2");
+    await cluster.at("n1").serf("tags", "-set=at=b");
+    assert.equal(await site.releasesOf("n1"), "v2 v3");
+  },
+);
+
+testVirtual(
+  "a rollout with a tolerated failure says that it is not recorded",
+  async (cluster) => {
+    const site = await Site.start(cluster, 3);
+    site.fleet.broken.add("n0");
+    assert.doesNotMatch(await site.deploy(1, "v2", WEB), /Not recorded/);
+    assert.match(
+      await site.deploy(1, "v2", WEB, "-max-failed=1"),
+      /Not recorded/,
+    );
+  },
+);
+
+testVirtual(
+  "a catch-up ignores the load balancer that its rollout has ignored",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    const [standby] = await cluster.start(["standby"], BALANCER);
+    await cluster.pause(5_000);
+    standby.install("balance", () => 1);
+    await site.deploy(0, "v2", WEB, "-ignore-balancer=standby");
+    cluster.at("n1").disk.remove(`${SNAPSHOT}.rollouts`);
+    await cluster.at("n1").restart();
+    assert.equal(await site.releasesOf("n1"), "v1 v2 v2");
+  },
+);
+
+testVirtual(
+  "a member does not wait for a record that no member of its cluster can have",
+  async (cluster) => {
+    await cluster.start(["lb"], OPERATOR);
+    const [n0] = await cluster.start(["n0"], { ...SERVER, checks: [] });
+    await n0.restart();
+    await cluster.pause(2_000);
+    assert.equal((await n0.tags()).drain, undefined);
+  },
+);

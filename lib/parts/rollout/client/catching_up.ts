@@ -16,8 +16,19 @@ const RECORD_MS = 20_000;
 
 export type Recording =
   /** No member has `catch_up` for it, or it is for a list of names. */
-  | { readonly is: "unwanted" | "recorded" }
+  | { readonly is: "unwanted" }
+  /** It is recorded only if it succeeds. */
+  | { readonly is: "pending" | "recorded" }
   | { readonly is: "failed"; readonly text: string };
+
+/** @param nodes the members that have `catch_up` for the rollout */
+export function firstRecording(
+  { where }: RolloutPlan,
+  nodes: readonly string[],
+): Recording {
+  const isWanted = nodes.length > 0 && !listedNames(conditionsOfPlan(where));
+  return { is: isWanted ? "pending" : "unwanted" };
+}
 
 /**
  * Waits until these members no longer catch up.
@@ -50,6 +61,7 @@ export async function awaitCatchUps(
     `Stopped after ${formatDuration(timeoutMs)}, because ${
       shortList(busy)
     } has not finished catching up`,
+    "If its handler hangs, run 'serf rollout -abort NAME' with the name that 'serf rollout -status' says it lacks",
   );
 }
 
@@ -60,13 +72,13 @@ export async function awaitCatchUps(
  */
 export async function recordSuccess(
   cluster: RolloutCluster,
-  sender: { readonly id: string; readonly by: string },
-  { where }: RolloutPlan,
+  request: {
+    readonly id: string;
+    readonly by: string;
+    readonly ignored: readonly string[];
+  },
   nodes: readonly string[],
 ): Promise<Recording> {
-  if (nodes.length === 0 || listedNames(conditionsOfPlan(where))) {
-    return { is: "unwanted" };
-  }
   const alive = new Set(await cluster.alive());
   let text: string | undefined;
   for (
@@ -76,7 +88,7 @@ export async function recordSuccess(
     )
   ) {
     const { answers } = await cluster.ask(
-      { do: "record", ...sender },
+      { do: "record", ...request },
       { targets: [node], timeoutMs: RECORD_MS },
     );
     const answer = answers.get(node);
