@@ -150,17 +150,21 @@ testCluster("the dashboard does only what was meant", async (cluster, step) => {
     (await Deno.readTextFile(runs)).split("\n").map((line) => line.split(" "))
       .filter(([, text]) => text === payload).map(([name]) => name).sort();
   /** Sends another payload from the open dialog. A repeat would have run before it. */
-  const ranOnce = async (kind: string, payload: string) => {
+  const ranOnce = async (kind: string, payload: string, mayMiss = false) => {
     await dialog.getByLabel("Payload").fill(`${payload}-end`);
     await button(`Send ${kind.toLowerCase()}`).click();
-    for (const each of [`${payload}-end`, payload]) {
+    for (const each of [`${payload}-end`, ...mayMiss ? [] : [payload]]) {
       await cluster.eventually(`all have run ${each}`, async () => {
         const names = await membersWithRun(each);
         return new Set(names).size === 4 || `${names}`;
       });
     }
+    const runs = await membersWithRun(payload);
     const all = ["db", "ops", "web1", "web10"];
-    assert.deepEqual(await membersWithRun(payload), all);
+    assert.deepEqual(
+      runs,
+      all.filter((name) => !mayMiss || runs.includes(name)),
+    );
   };
 
   await visit();
@@ -200,7 +204,9 @@ testCluster("the dashboard does only what was meant", async (cluster, step) => {
       await send().click();
       await dialog.getByText(new RegExp(`${done}|unknown`)).waitFor();
       assert.ok(relay.hasCut());
-      await ranOnce(kind, `reset${kind}`);
+      // A query ends with its connection, so members may miss it. The page must then say so.
+      const isUnknown = /unknown/.test(await dialog.innerText());
+      await ranOnce(kind, `reset${kind}`, kind === "Query" && isUnknown);
     });
   }
   await step("a double click on Stop waiting keeps the results", async () => {

@@ -3,21 +3,23 @@
  * repeats a POST by itself if a connection is reset before the response.
  *
  *     first request ──▶ running ──its response ends──▶ ended ──time or keys run out──▶ forgotten
- *                          └── an error: nothing was sent ─────────────────────────────────▲
+ *                          └── an error: nothing was sent ───────────────────────────────▲
  *
- * The work continues if its client disconnects, because the repeat comes only after that. Each
- * client reads the response from its beginning, also while it is still being made.
- *
- * If the responses take too much memory, the oldest are dropped. Their keys stay, so that a repeat
- * is refused instead of being carried out.
+ * A query ends when its client disconnects, as without a key: if it went on, a query that was
+ * stopped could run after its correction. Its response is then lost. So are the oldest responses if
+ * they take too much memory. Their keys stay, so that a repeat is refused instead of being carried out.
  */
 
-import { concatBytes, utf8Bytes } from "../../kit/bytes.ts";
+import { utf8Bytes } from "../../kit/bytes.ts";
 import { monotonicMs } from "../../system/clock.ts";
 import type { AnyCall } from "./endpoint.ts";
-import { ClientGone } from "./input.ts";
 import type { HttpLimits } from "./limits.ts";
-import { type ByteStream, type HttpResponse, isByteStream } from "./message.ts";
+import {
+  type BodySegments,
+  type ByteStream,
+  type HttpResponse,
+  isByteStream,
+} from "./message.ts";
 import { HttpProblem } from "./problem.ts";
 import { wantsNdjson } from "./streams.ts";
 
@@ -32,20 +34,12 @@ export const SENT_ONCE = {
   },
 };
 
-/** A piece of a stream. Pieces are freed once no key and no reader refers to an earlier one. */
-interface Chunk {
-  readonly bytes: Uint8Array;
-  readonly next: Promise<Chunk | undefined>;
-}
-
-/** Makes a copy of a response for one client. `onEnd` is called when that client has read it. */
-type Replay = (onEnd: () => void) => HttpResponse;
-
 interface Entry {
   /** The digest of the first request. */
   readonly request: string;
-  /** `undefined` once the response has been dropped. */
-  replay: Promise<Replay> | undefined;
+  head: Omit<HttpResponse, "body">;
+  /** The response so far; `undefined` once it is lost. */
+  body: Uint8Array[] | undefined;
   bytes: number;
   /** When the key expires; `Infinity` while the request is running. */
   untilMs: number;
@@ -62,8 +56,8 @@ export class IdempotencyKeys {
    * Calls `carryOut`, unless the call repeats an earlier one.
    *
    * @param token the caller's token; only a digest of it is kept
-   * @throws {HttpProblem} 400 for an invalid key, 422 for the key of another request, 409 if the
-   *   first response has been dropped, and 503 if no slot is free to wait for it
+   * @throws {HttpProblem} 400 for an invalid key, 422 for the key of another request, and 409 if
+   *   the first request is running, or its response is lost
    */
   async answer(
     call: AnyCall,
@@ -83,43 +77,64 @@ export class IdempotencyKeys {
     const request = await digestOf([sent.target, wantsNdjson(sent), body]);
     this.#forgetOld();
     const known = this.#entries.get(id);
-    if (known !== undefined) return await repeat(known, request, call);
+    if (known !== undefined) return repeat(known, request);
     const entry: Entry = {
       request,
-      replay: undefined,
+      head: {},
+      body: [],
       bytes: 0,
       untilMs: Infinity,
     };
     this.#entries.set(id, entry);
-    entry.replay = carryOut({ ...call, request: { ...sent, onGone() {} } })
-      .then((response) => this.#record(entry, response));
-    try {
-      return (await entry.replay)(() => {});
-    } catch (error) {
+    let isGone = false;
+    sent.onGone(() => isGone = true);
+    const response = await carryOut(call).catch((error) => {
       this.#entries.delete(id);
       throw error;
+    });
+    const { body: content, ...head } = response;
+    entry.head = head;
+    if (isByteStream(content)) {
+      return { ...head, body: this.#recording(entry, content) };
     }
+    this.#keep(entry, content);
+    // The empty response to an event is complete, whatever its client does.
+    this.#end(entry, !isGone || content === "");
+    return response;
   }
 
-  #record(entry: Entry, { body, ...head }: HttpResponse): Replay {
-    const end = () => void (entry.untilMs = monotonicMs() + this.limits.keyMs);
-    if (!isByteStream(body)) {
-      this.#count(entry, bytesOf(body).length);
-      end();
-      return (onEnd) => {
-        onEnd();
-        return { ...head, body };
-      };
-    }
-    const count = (bytes: number) => this.#count(entry, bytes);
-    return replayOf(head, chunksOf(body, count, end));
+  #recording(entry: Entry, stream: ByteStream): ByteStream {
+    return {
+      read: async () => {
+        const bytes = await stream.read();
+        if (bytes === undefined) this.#end(entry, true);
+        else this.#keep(entry, bytes);
+        return bytes;
+      },
+      close: () => {
+        this.#end(entry, false);
+        stream.close();
+      },
+    };
   }
 
-  /** Accounts for more bytes of a response, and drops responses until the rest fits. */
-  #count(entry: Entry, bytes: number): void {
-    if (entry.replay === undefined) return;
-    entry.bytes += bytes;
-    this.#bytes += bytes;
+  /** Only the first call counts. */
+  #end(entry: Entry, isComplete: boolean): void {
+    if (entry.untilMs !== Infinity) return;
+    entry.untilMs = monotonicMs() + this.limits.keyMs;
+    if (!isComplete) this.#dropResponse(entry);
+  }
+
+  /** Adds to a response, and drops responses until the rest fits. */
+  #keep(entry: Entry, content: string | Uint8Array | BodySegments): void {
+    if (entry.body === undefined || content === "") return;
+    for (const bytes of [
+      typeof content === "string" ? utf8Bytes(content) : content,
+    ].flat()) {
+      entry.body.push(bytes);
+      entry.bytes += bytes.length;
+      this.#bytes += bytes.length;
+    }
     const { keptBytesMax } = this.limits;
     // A response that cannot fit must not displace the others.
     if (entry.bytes > keptBytesMax) this.#dropResponse(entry);
@@ -132,7 +147,7 @@ export class IdempotencyKeys {
   #dropResponse(entry: Entry): void {
     this.#bytes -= entry.bytes;
     entry.bytes = 0;
-    entry.replay = undefined;
+    entry.body = undefined;
   }
 
   /** A running request stays. It has a connection or a stream slot, which limits their number. */
@@ -149,11 +164,10 @@ export class IdempotencyKeys {
 }
 
 /** Answers a call whose key is known. */
-async function repeat(
-  { request: first, replay, untilMs }: Entry,
+function repeat(
+  { request: first, head, body, untilMs }: Entry,
   request: string,
-  call: AnyCall,
-): Promise<HttpResponse> {
+): HttpResponse {
   if (request !== first) {
     throw new HttpProblem(
       422,
@@ -162,88 +176,18 @@ async function repeat(
     );
   }
   const isRunning = untilMs === Infinity;
-  if (replay === undefined) {
-    const state = isRunning ? "is still running" : "was carried out";
-    const code = isRunning ? "still_running" : "response_dropped";
-    throw new HttpProblem(
-      409,
-      `The first request with this Idempotency-Key ${state}, but its response was too large to keep`,
-      { more: { code, sent: true } },
-    );
+  if (body !== undefined && !isRunning) {
+    return { ...head, body: body.length === 0 ? "" : body };
   }
-  if (!isRunning) return (await replay)(() => {});
-  const release = reserveSlot(call);
-  try {
-    return (await new Promise<Replay>((resolve, reject) => {
-      call.request.onGone(() => reject(new ClientGone()));
-      replay.then(resolve).catch(reject);
-    }))(release);
-  } catch (error) {
-    release();
-    throw error;
-  }
-}
-
-/** Reserves a slot in which a repeat waits. A closing port ends the first request, and so this one. */
-function reserveSlot(call: AnyCall): () => void {
-  try {
-    return call.reserveStream(() => {});
-  } catch (error) {
-    const { status, message, options } = error as HttpProblem;
-    const more = { code: "still_running", sent: true };
-    throw new HttpProblem(status, message, { ...options, more });
-  }
-}
-
-/** Reads a stream to its end, whether or not a client follows. */
-async function chunksOf(
-  stream: ByteStream,
-  onBytes: (count: number) => void,
-  onEnd: () => void,
-): Promise<Chunk | undefined> {
-  const read = await stream.read();
-  if (read === undefined) {
-    stream.close();
-    onEnd();
-    return undefined;
-  }
-  const bytes = bytesOf(read);
-  onBytes(bytes.length);
-  return { bytes, next: chunksOf(stream, onBytes, onEnd) };
-}
-
-/** Closures share their scope, so `first` must not be in that of the callbacks of `chunksOf`. */
-function replayOf(
-  head: Omit<HttpResponse, "body">,
-  first: Chunk["next"],
-): Replay {
-  return (onEnd) => ({ ...head, body: readerOf(first, onEnd) });
-}
-
-function readerOf(next: Chunk["next"], onEnd: () => void): ByteStream {
-  let isClosed = false;
-  let wake = (_: undefined) => {};
-  return {
-    async read() {
-      if (isClosed) return undefined;
-      const chunk = await new Promise<Chunk | undefined>((resolve, reject) => {
-        wake = resolve;
-        next.then(resolve).catch(reject);
-      });
-      next = chunk?.next ?? next;
-      return chunk?.bytes;
-    },
-    close() {
-      isClosed = true;
-      wake(undefined);
-      onEnd();
-    },
-  };
-}
-
-function bytesOf(body: Exclude<HttpResponse["body"], ByteStream>): Uint8Array {
-  if (typeof body === "string") return utf8Bytes(body);
-  return body instanceof Uint8Array ? body : concatBytes(body);
+  const [code, state] = isRunning ? ["still_running", "is still running"] : [
+    "response_dropped",
+    "was sent, but its client disconnected, or its response was too large to keep",
+  ];
+  throw new HttpProblem(
+    409,
+    `The first request with this Idempotency-Key ${state}`,
+    { more: { code, sent: true } },
+  );
 }
 
 async function digestOf(values: readonly unknown[]): Promise<string> {

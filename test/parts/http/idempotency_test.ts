@@ -70,7 +70,9 @@ Deno.test("an event is sent once for each key, and each time without one", async
   const outcomes = await Promise.all(
     keys.map((key) => port.outcome(EVENTS, key)),
   );
-  assert.deepEqual(outcomes, keys.map(() => "204"));
+  for (const each of outcomes) {
+    assert.match(each, /^(204|409 still_running true)$/);
+  }
   assert.equal(await port.outcome(EVENTS, "a"), "204");
   assert.equal(port.target.calls.length, 5);
 });
@@ -90,48 +92,31 @@ Deno.test("an invalid key, and the key of another request, send nothing", async 
 });
 
 for (const path of [QUERIES, RESULTS, `${RESULTS}?stream=true`]) {
-  Deno.test(`a repeat of ${path} gets the whole answer after the first client has gone`, async () => {
+  Deno.test(`a repeat of ${path} is refused while the query runs, and then gets its answer`, async () => {
     await using port = await start();
-    const gone = new AbortController();
-    const first = port.post(path, "k", { signal: gone.signal })
-      .then((response) => response.text());
+    const first = port.post(path, "k").then((response) => response.text());
     const query = await port.query(0);
     query.onReply({ kind: "ack", from: "early" });
-    gone.abort();
-    await assert.rejects(first);
-    const second = port.post(path, "k").then((response) => response.text());
-    await port.streams(2);
+    assert.equal(await port.outcome(path, "k"), "409 still_running true");
     query.onReply({ kind: "ack", from: "late" });
     query.onDone();
-    const text = await second;
+    const text = await first;
     assert.match(text, /"early".*"late"/s);
-    assert.match(text, /"sent":true/);
-    await port.streams(0);
     assert.equal(await (await port.post(path, "k")).text(), text);
     assert.equal(port.target.calls.length, 1);
   });
 
-  Deno.test(`a repeat of ${path} needs a slot while it waits, and frees it when it goes`, async () => {
-    await using port = await start({ streamsMax: 2 });
-    const first = port.outcome(path, "k");
-    const query = await port.query(0);
+  Deno.test(`a query of ${path} ends with its client, and its repeat sends nothing`, async () => {
+    await using port = await start();
     const gone = new AbortController();
-    const second = port.outcome(path, "k", { signal: gone.signal });
-    await port.streams(2);
-    assert.equal(await port.outcome(path, "k"), "503 still_running true");
-    gone.abort();
-    await assert.rejects(second);
+    const first = port.outcome(path, "k", { signal: gone.signal });
+    await port.query(0);
     await port.streams(1);
-    query.onDone();
-    assert.equal(await first, "200");
-  });
-
-  Deno.test(`a closing port ends ${path} and its repeat`, async () => {
-    const port = await start();
-    const both = [port.outcome(path, "k"), port.outcome(path, "k")];
-    await port.streams(2);
-    await port[Symbol.asyncDispose]();
-    assert.deepEqual(await Promise.all(both), ["200", "200"]);
+    gone.abort();
+    await assert.rejects(first);
+    await port.streams(0);
+    assert.equal(await port.outcome(path, "k"), "409 response_dropped true");
+    assert.equal(port.target.calls.length, 1);
   });
 }
 
@@ -167,10 +152,9 @@ Deno.test("keys are forgotten by age and by number, but not while they run", asy
   assert.equal(port.target.calls.length, 4);
   await port.outcome(EVENTS, "a");
   assert.equal(port.target.calls.length, 5);
-  const second = port.outcome(QUERIES, "q");
-  await port.streams(2);
+  assert.equal(await port.outcome(QUERIES, "q"), "409 still_running true");
   query.onDone();
-  await Promise.all([first, second]);
+  await first;
   assert.equal(port.target.calls.length, 5);
 });
 
