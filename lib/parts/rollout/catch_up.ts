@@ -51,6 +51,10 @@ const POLL_MS = 1_000;
 /** The time for open requests if the rollout had no `-drain`, ms. It is the default of `-drain-wait`. */
 const DRAIN_MS = 5_000;
 
+/** A rollout's own `-ignore-balancer` is not recorded, because that load balancer may be in use again. */
+const IGNORING_ADVICE =
+  ". If no requests go through that load balancer, roll out to this member alone, with -ignore-balancer";
+
 export interface CatchUpAgent
   extends
     Pick<PartAgent, "name" | "node" | "log">,
@@ -194,12 +198,14 @@ export class CatchUp {
    */
   async #awaitDrain(missed: Selecting, isDue: () => boolean): Promise<boolean> {
     const { agent } = this.#options;
-    const check = balancersOf(agent, missed.ignored).check(true);
+    const check = balancersOf(agent).check(true);
     // The load balancers rarely have the drain at once, so the first wait is not worth a warning.
     for (let polls = 0;; polls++) {
       const wait = await check([agent.name]);
       if (wait === undefined) break;
-      const text = `waits, because ${wait.text}`;
+      const text = `waits, because ${wait.text}${
+        wait.agents ? IGNORING_ADVICE : ""
+      }`;
       if (polls === 5) this.#log("WARN", missed, text);
       this.#problem = { id: missed.id, text };
       await pause(POLL_MS, this.#wake.signal);
@@ -278,7 +284,7 @@ export class CatchUp {
   }
 }
 
-/** Whether the agent has found its cluster, and no other member keeps files, not even an absent one. */
+/** Whether the agent has found its cluster, and no member that it knows, alive or absent, keeps files. */
 function isOnlyKeeper(agent: CatchUpAgent): boolean {
   const { isSynced, engine } = agent.node;
   return isSynced &&
@@ -289,10 +295,7 @@ function isOnlyKeeper(agent: CatchUpAgent): boolean {
 }
 
 /** Asks the load balancers in the agent's own name. */
-function balancersOf(
-  agent: CatchUpAgent,
-  ignored: readonly string[],
-): Balancers {
+function balancersOf(agent: CatchUpAgent): Balancers {
   const client = localClient(agent, {
     async ask({ command }, args, more) {
       const name = agent.commands.get(command)?.name as keyof RpcHandlers;
@@ -306,6 +309,5 @@ function balancersOf(
   });
   return new Balancers(new DrainCluster(client as RpcClient, DRAIN.name), {
     isAwaited: (other) => other !== agent.name,
-    ignored,
   });
 }

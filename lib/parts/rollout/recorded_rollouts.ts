@@ -30,10 +30,6 @@ const RECORDED = openObject({
   where: record(text("RE2"), "Conditions on members; see `planConditions`"),
   drainMs: optional(amount("From the drain of a member to its handlers")),
   timeoutMs: amount("Longest time for the handlers"),
-  ignored: list(
-    text("Name"),
-    "The agents whose load balancers count for nothing",
-  ),
 });
 const FILE = openObject({ rollouts: list(RECORDED, "The oldest first") });
 
@@ -68,7 +64,6 @@ export async function readRecorded(
 export async function recordRollout(
   exchange: FileExchange,
   { id, plan }: MemberRollout,
-  ignored: readonly string[],
 ): Promise<void> {
   const { name, payload, where, drainMs, timeoutMs } = plan;
   if (await exchange.refresh([recordNameOf(name)]) === "failed") {
@@ -82,7 +77,7 @@ export async function recordRollout(
     JSON.stringify(Object.entries(conditions).sort());
   const rollouts = [
     ...earlier.filter((each) => keyOf(each.where) !== keyOf(where)),
-    { id, payload, where, drainMs, timeoutMs, ignored },
+    { id, payload, where, drainMs, timeoutMs },
   ].slice(-RECORDED_MAX);
   const content = utf8Bytes(JSON.stringify({ rollouts }));
   await exchange.pushOwn(recordNameOf(name), content);

@@ -449,16 +449,16 @@ testVirtual(
   async (cluster) => {
     const site = await Site.start(cluster, 3);
     site.fleet.broken.add("n0");
-    assert.doesNotMatch(await site.deploy(1, "v2", WEB), /Not recorded/);
+    assert.doesNotMatch(await site.deploy(1, "v2", WEB), /not recorded/);
     assert.match(
       await site.deploy(1, "v2", WEB, "-max-failed=1"),
-      /Not recorded/,
+      /not recorded/,
     );
   },
 );
 
 testVirtual(
-  "a catch-up ignores the load balancer that its rollout has ignored",
+  "a catch-up waits for a load balancer that its rollout has ignored, and its advice works",
   async (cluster) => {
     const site = await Site.start(cluster);
     const [standby] = await cluster.start(["standby"], BALANCER);
@@ -467,7 +467,11 @@ testVirtual(
     await site.deploy(0, "v2", WEB, "-ignore-balancer=standby");
     cluster.at("n1").disk.remove(`${SNAPSHOT}.rollouts`);
     await cluster.at("n1").restart();
+    assert.equal(await site.releasesOf("n1"), "v1 v2");
+    assert.match(await site.status(), /alone, with -ignore-balancer/);
+    await site.deploy(0, "v2", "-where=name=n1", "-ignore-balancer=standby");
     assert.equal(await site.releasesOf("n1"), "v1 v2 v2");
+    assert.equal(await site.reasonOf("n1"), undefined);
   },
 );
 

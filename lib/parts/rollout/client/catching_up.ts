@@ -61,7 +61,6 @@ export async function awaitCatchUps(
     `Stopped after ${formatDuration(timeoutMs)}, because ${
       shortList(busy)
     } has not finished catching up`,
-    "If its handler hangs, run 'serf rollout -abort NAME' with the name that 'serf rollout -status' says it lacks",
   );
 }
 
@@ -72,11 +71,7 @@ export async function awaitCatchUps(
  */
 export async function recordSuccess(
   cluster: RolloutCluster,
-  request: {
-    readonly id: string;
-    readonly by: string;
-    readonly ignored: readonly string[];
-  },
+  sender: { readonly id: string; readonly by: string },
   nodes: readonly string[],
 ): Promise<Recording> {
   const alive = new Set(await cluster.alive());
@@ -88,7 +83,7 @@ export async function recordSuccess(
     )
   ) {
     const { answers } = await cluster.ask(
-      { do: "record", ...request },
+      { do: "record", ...sender },
       { targets: [node], timeoutMs: RECORD_MS },
     );
     const answer = answers.get(node);
