@@ -97,8 +97,8 @@ export class SendDialog extends Component {
   }
 
   /**
-   * Once a query is written or sent, the page's selection no longer changes its members. That does
-   * not apply to "all", which is only the lack of a selection.
+   * Once a query is written, the page's selection no longer changes its members. "All" is kept only
+   * when the query is sent, because until then it is only the lack of a selection.
    */
   #keptWhere() {
     const { kind, where } = this.state;
@@ -129,7 +129,8 @@ export class SendDialog extends Component {
     let last = { text: `Sending ${name}…` };
     /** @param {Outcome} outcome */
     const show = (outcome) => this.setState({ [kind]: last = outcome });
-    this.setState({ name, where: this.#keptWhere(), sending, [kind]: last });
+    const where = kind === "query" ? this.#where() : this.state.where;
+    this.setState({ name, where, sending, [kind]: last });
     try {
       if (kind === "event") {
         await ask("v1/events", postOf({ name, payload }, sending.signal));

@@ -136,6 +136,25 @@ Deno.test("the dashboard is easy to handle", {
       assert.equal((await dialog.locator(control).boundingBox())?.height, 40);
     }
   });
+  await step("a query to all members stays one after it is sent", async () => {
+    await visit();
+    await page.route(
+      "**/v1/queries/results?*",
+      (route) =>
+        route.fulfill({
+          body: `event: done\ndata: ${JSON.stringify(RESULTS)}\n\n`,
+        }),
+    );
+    await page.getByRole("button", { name: "Send…" }).click();
+    await dialog.getByLabel("Query").click();
+    await dialog.getByLabel("Name").fill("log");
+    await page.keyboard.press("Enter");
+    await dialog.getByText("2 of 2 succeeded").waitFor();
+    await page.keyboard.press("Escape");
+    await nameOf("n1").click();
+    await page.getByRole("button", { name: "Send…" }).click();
+    assert.equal(await dialog.getByLabel("Members").inputValue(), "");
+  });
   await step("a repeat without the first answer counts as sent", async () => {
     await visit();
     const problem = { detail: "Too large", code: "still_running", sent: true };
