@@ -7,8 +7,9 @@
 export function ignoreRepeats() {
   addEventListener("click", (event) => {
     const target = /** @type {Element} */ (event.target);
-    // A double click on a member's name selects it as text.
-    if (event.detail < 2 || !target.closest("button:not(th *)")) return;
+    // A double click on a member's name selects it as text. A toggle counts each click.
+    const button = target.closest("button:not(th *, [aria-pressed])");
+    if (event.detail < 2 || !button) return;
     event.preventDefault();
     event.stopPropagation();
   }, { capture: true });

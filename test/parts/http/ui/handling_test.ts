@@ -155,6 +155,15 @@ Deno.test("the dashboard is easy to handle", {
     await page.getByRole("button", { name: "Send…" }).click();
     assert.equal(await dialog.getByLabel("Members").inputValue(), "");
   });
+  await step("two quick clicks on a status toggle both count", async () => {
+    await visit();
+    const toggle = page.getByLabel("Shown statuses").getByText("critical");
+    await toggle.dblclick();
+    assert.equal(
+      await page.locator(".toggles [aria-pressed=false]").count(),
+      0,
+    );
+  });
   await step("a repeat without the first answer counts as sent", async () => {
     await visit();
     const problem = { detail: "Too large", code: "still_running", sent: true };
