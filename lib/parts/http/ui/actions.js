@@ -183,6 +183,7 @@ export class ActionDialog extends Component {
     const reason = String(fields.get("reason") ?? "").trim();
     const { name, offer: { action } } = choice;
     this.#running.set(name, choice);
+    setNotice(`member ${name}`);
     this.setState(
       { waiting: "Waiting for the cluster…", outcome: undefined },
       () => document.getElementById("action-close")?.focus(),

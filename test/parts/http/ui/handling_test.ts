@@ -2,7 +2,12 @@
 
 import assert from "node:assert/strict";
 import { byName } from "../../../../lib/views/published.ts";
-import { memberRow, openBrowser, PLAYWRIGHT } from "../../../tools/browser.ts";
+import {
+  memberRow,
+  openBrowser,
+  PLAYWRIGHT,
+  type Route,
+} from "../../../tools/browser.ts";
 import {
   FakeTarget,
   userEvent,
@@ -163,6 +168,32 @@ Deno.test("the dashboard is easy to handle", {
       await page.locator(".toggles [aria-pressed=false]").count(),
       0,
     );
+  });
+  await step("a later action on a member removes its notice", async () => {
+    await visit();
+    const offer = { action: "drain", missing_rights: [], warnings: [] };
+    await page.route(
+      "**/n1/actions?all=true",
+      (route) => route.fulfill({ body: JSON.stringify({ actions: [offer] }) }),
+    );
+    const held: Route[] = [];
+    await page.route("**/n1/actions?stream=true", (route) => {
+      held.push(route);
+    });
+    const beginDrain = async () => {
+      await page.getByRole("button", { name: "Drain…" }).click();
+      await dialog.getByRole("button", { name: "Drain" }).click();
+      await dialog.getByText("Waiting for the cluster").waitFor();
+      await untilTrue("the request is held", () => held.length > 0);
+    };
+    await nameOf("n1").click();
+    await beginDrain();
+    await page.keyboard.press("Escape");
+    await held.pop()?.fulfill({ status: 502, body: '{"detail":"Too late"}' });
+    const notice = page.locator("#notices .outcome");
+    await notice.waitFor();
+    await beginDrain();
+    assert.equal(await notice.count(), 0);
   });
   await step("a repeat without the first answer counts as sent", async () => {
     await visit();
