@@ -37,7 +37,7 @@ import { follow } from "./stream.js";
 import { TokenForm } from "./token_form.js";
 import { TimelineFormatter } from "./event_text.js";
 import { chartEnd, Timeline, withEntries } from "./timeline.js";
-import { isAlone, overallStatusOf, problemsOf } from "./overall_status.js";
+import { overallStatusOf, problemsOf } from "./overall_status.js";
 
 /** @typedef {import("./state.js").State} State */
 
@@ -280,8 +280,7 @@ class App extends Component {
         </nav>
         <main>
           <${Problems} problems=${problemsOf(state)} change=${change} />
-          ${!isAlone(state) &&
-            html`<${Roles} ...${{ report, role, change }} />`}
+          <${Roles} ...${{ report, role, change }} />
           <${Members} state=${state} ages=${this.#ages} change=${change} />
           <div class="side">
             <${Timeline} ...${events} />

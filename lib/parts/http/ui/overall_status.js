@@ -42,17 +42,36 @@ export function isAlone({ report, members }) {
 }
 
 /**
+ * Removes the verdict on other members from a role. Returns no role if only others are broken.
+ *
+ * @param {import("./state.js").Role} role
+ * @param {string} self
+ */
+function ownPartOf(role, self) {
+  const broken = role.members.filter(({ state }) =>
+    severityOf(state) === "broken"
+  );
+  const members = broken.filter(({ name }) => name === self);
+  if (members.length === broken.length) return [role];
+  if (members.length === 0) return [];
+  const details = role.details.filter((text) => text.startsWith(`${self} `));
+  return [{ ...role, text: "the other servers are unknown", details, members }];
+}
+
+/**
  * Lists the problems, the most severe first. A warning that the agent may not see the whole cluster
  * comes before all others, because it may be their cause.
  *
- * @param {Pick<State, "report" | "checks" | "held" | "members">} state
+ * @param {Pick<State, "report" | "checks" | "held" | "members" | "self">} state
  * @returns {Problem[]}
  */
 export function problemsOf(state) {
   const { report, checks, held } = state;
   if (report === undefined) return [];
   const { doubt, plugins } = report;
-  const roles = isAlone(state) ? [] : report.roles;
+  const roles = isAlone(state)
+    ? report.roles.flatMap((role) => ownPartOf(role, state.self))
+    : report.roles;
   /** @type {Problem[]} */
   const problems = [
     ...roles.filter(isAlarm).map((role) => ({
@@ -83,7 +102,7 @@ export function problemsOf(state) {
 /**
  * Returns the overall status for the header. It is `ok` only if the page knows that all is well.
  *
- * @param {Pick<State, "report" | "checks" | "held" | "members">} state
+ * @param {Pick<State, "report" | "checks" | "held" | "members" | "self">} state
  * @param {boolean} isOld whether the state may be out of date
  * @returns {{ level: import("./state.js").Level | "unknown", text: string, count: number }}
  * `count` is the number of problems
@@ -95,7 +114,7 @@ export function overallStatusOf(state, isOld) {
   }
   const problems = problemsOf(state);
   const count = problems.length;
-  if (isAlone(state)) {
+  if (isAlone(state) && count === 1) {
     return { level: "warn", text: "This agent is alone", count };
   }
   if (count > 0) {

@@ -3,7 +3,10 @@
 import assert from "node:assert/strict";
 import { choiceOf, hashOf } from "../../../../lib/parts/http/ui/address.js";
 import { Ages } from "../../../../lib/parts/http/ui/ages.js";
-import { overallStatusOf } from "../../../../lib/parts/http/ui/overall_status.js";
+import {
+  overallStatusOf,
+  problemsOf,
+} from "../../../../lib/parts/http/ui/overall_status.js";
 import { conditionOf, wordsOf } from "../../../../lib/parts/http/ui/where.js";
 
 function member(
@@ -82,6 +85,7 @@ Deno.test("the header is green only if the page knows that all is well", () => {
   const report = { level: "ok", text: "", roles: [], plugins: [] } as const;
   const well = {
     report,
+    self: "a",
     held: undefined,
     checks: [],
     members: mapOf(member("a"), member("b")),
@@ -101,6 +105,7 @@ Deno.test("the header shows failed members before the report has them", () => {
   const textWith = (...members: ReturnType<typeof member>[]) =>
     overallStatusOf({
       report: { level: "ok", text: "", roles: [], plugins: [] },
+      self: "a",
       held: undefined,
       checks: [],
       members: mapOf(...members),
@@ -115,19 +120,44 @@ Deno.test("the header shows failed members before the report has them", () => {
   );
 });
 
+/** The state of the agent `a`, which has a doubt, and whose role fails because of `broken`. */
+function stateInDoubt(
+  other: ReturnType<typeof member>,
+  ...broken: ("a" | "b")[]
+) {
+  const details = broken.map((name) =>
+    name === "a" ? "a fails its check web" : "b is unreachable"
+  );
+  const members = broken.map((name) => {
+    const state = name === "a" ? "critical" : "unreachable";
+    return { name, state, gets_traffic: true } as const;
+  });
+  const role = { role: "web", level: "fail", text: "0 healthy" } as const;
+  const roles = [{ ...role, servers: 2, healthy: 0, details, members }];
+  return {
+    report: { level: "fail", text: "", doubt: "Why", roles, plugins: [] },
+    self: "a",
+    held: undefined,
+    checks: [],
+    members: mapOf(member("a"), other),
+  } as const;
+}
+
 Deno.test("an agent gives no verdict on others while it is alone", () => {
-  const role = { role: "web", level: "fail", text: "b has failed" } as const;
-  const counts = { servers: 1, healthy: 0, details: [], members: [] };
-  const roles = [{ ...role, ...counts }];
   const textWith = (other: ReturnType<typeof member>) =>
-    overallStatusOf({
-      report: { level: "fail", text: "", doubt: "Why", roles, plugins: [] },
-      held: undefined,
-      checks: [],
-      members: mapOf(member("a"), other),
-    }, false).text;
+    overallStatusOf(stateInDoubt(other, "b"), false).text;
   assert.equal(textWith(member("b", "unreachable")), "This agent is alone");
   assert.equal(textWith(member("b")), "2 problems");
+});
+
+Deno.test("an agent that is alone shows its own failing check", () => {
+  for (const broken of [["a"], ["b", "a"]] as const) {
+    const state = stateInDoubt(member("b", "unreachable"), ...broken);
+    assert.equal(overallStatusOf(state, false).level, "fail");
+    const problems = JSON.stringify(problemsOf(state));
+    assert.match(problems, /a fails its check web/);
+    assert.doesNotMatch(problems, /unreachable/);
+  }
 });
 
 Deno.test("wordsOf() keeps a quoted value together", () => {
