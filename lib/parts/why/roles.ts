@@ -59,9 +59,12 @@ export interface RolesReport {
 /** Any member can announce any role, and each role is five series in Prometheus. */
 const ROLES_MAX = 256;
 
+export const CUT_OFF_TEXT =
+  "This agent hears no other member, and may be cut off";
+
 const DOUBTS: Readonly<Record<string, string>> = {
   cold: "This agent has not met the cluster yet",
-  alone: "This agent hears no other member, and may be cut off",
+  alone: CUT_OFF_TEXT,
 };
 
 export const ALONE_TEXT =

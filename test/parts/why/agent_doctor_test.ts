@@ -8,6 +8,7 @@ import {
 } from "../../../lib/parts/why/doctor_input.ts";
 import type { ConnectivityResult } from "../../../lib/parts/why/symptoms.ts";
 import { examine } from "../../../lib/parts/why/agent_doctor.ts";
+import { CUT_OFF_TEXT } from "../../../lib/parts/why/roles.ts";
 import { WORDS } from "../../../lib/parts/why/words.ts";
 import { HEALTHY } from "./healthy.ts";
 
@@ -456,4 +457,36 @@ Deno.test("a plug-in that fails does not hide the warning of another", () => {
     name === "plugins"
   );
   assert.deepEqual([found?.level, found?.text], ["fail", "b: down\na: odd"]);
+});
+
+Deno.test("examine() gives no verdict on roles while the agent is cut off", () => {
+  const checksWith = (rolesDoubt: string | undefined) => {
+    const { checks } = examine({
+      ...HEALTHY,
+      members: B_FAILED,
+      services: [{ name: "web", level: "critical", output: "refused" }],
+      rolesDoubt,
+      roles: [{
+        role: "db",
+        level: "fail",
+        servers: 1,
+        serving: 0,
+        healthy: 0,
+        kept: 0,
+        text: "0 of 1 healthy",
+        details: ["b has failed"],
+        members: [{ name: "b", state: "failed", gets_traffic: false }],
+      }],
+    });
+    return new Map(
+      checks.map((
+        { name, level, text, advice },
+      ) => [name, `${level} ${text} ${advice}`]),
+    );
+  };
+  const cutOff = checksWith(CUT_OFF_TEXT);
+  assert.match(`${cutOff.get("roles")}`, /^fail Unknown/);
+  assert.doesNotMatch(`${cutOff.get("roles")}`, /has failed|Repair/);
+  assert.match(`${cutOff.get("services")}`, /^fail web: refused/);
+  assert.match(`${checksWith(undefined).get("roles")}`, /b has failed Repair/);
 });
