@@ -85,7 +85,9 @@ export function problemsOf(state) {
       role,
     })),
     ...pluginProblems(
-      plugins.filter((each) => each.caused_by_role === undefined),
+      plugins.filter((each) =>
+        !roles.some(({ role }) => role === each.caused_by_role)
+      ),
     ),
   ].sort((a, b) => Number(b.level === "fail") - Number(a.level === "fail"));
   const failing = checks.filter(({ ok }) => !ok).map(({ text }) => text);

@@ -160,6 +160,19 @@ Deno.test("an agent that is alone shows its own failing check", () => {
   }
 });
 
+Deno.test("an agent that is alone shows its own load balancer's failure", () => {
+  const alone = stateInDoubt(member("b", "unreachable"), "b");
+  const plugin = {
+    name: "haproxy",
+    level: "fail",
+    text: "no server is up",
+    caused_by_role: "web",
+  } as const;
+  const state = { ...alone, report: { ...alone.report, plugins: [plugin] } };
+  assert.equal(overallStatusOf(state, false).level, "fail");
+  assert.match(JSON.stringify(problemsOf(state)), /no server is up/);
+});
+
 Deno.test("wordsOf() keeps a quoted value together", () => {
   assert.deepEqual(
     wordsOf(` dc="New York" 'a=b c' x!=“d e” by=o'brien it's "f g" y="open`),
