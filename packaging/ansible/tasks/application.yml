@@ -34,10 +34,9 @@
     directory={{ item | quote }}/
     [ -d "$directory" ] || install -d "$directory"
     [ "$(stat -c %U "$directory")" != serf ] || exit 0
-    user=$(systemctl show --value -p User {{ serf_app_service | quote }})
-    if [ "${user:-root}" != root ] && find "$directory" -user "$user" -print -quit | grep . >&2; then
-      echo "The application's user $user owns this, and could no longer write to it." \
-        "Give $directory, and what the deploy script changes in it, to the user serf yourself" >&2
+    if find "$directory" ! -user root ! -user serf -printf '%u owns %p\n' -quit | grep . >&2; then
+      echo "That user may need to write there. Run 'chown serf $directory' on this machine, and" \
+        "give serf only the files in it that the deploy script changes. Then run the playbook again" >&2
       exit 1
     fi
     chown -R serf "$directory"
