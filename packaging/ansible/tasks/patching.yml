@@ -12,11 +12,16 @@
     - /etc/serf/patch.json
   when: serf_is_patched
 
+# Files that differ from the package's are the user's own. The handlers need the rule, so both stay.
 - name: Take that permission back
-  ansible.builtin.file:
-    path: "{{ item }}"
-    state: absent
-  loop: [/etc/polkit-1/rules.d/50-serf-patch.rules, /etc/serf/patch.json]
+  ansible.builtin.shell: |
+    files="/etc/polkit-1/rules.d/50-serf-patch.rules /etc/serf/patch.json"
+    for file in $files; do
+      [ ! -e $file ] || cmp -s $file /usr/lib/serf/patching/${file##*/} || exit 0
+    done
+    rm -fv $files
+  register: removal
+  changed_when: removal.stdout != ''
   when: not serf_is_patched
 
 # The command must not reboot the machine on which it runs.
