@@ -39,6 +39,8 @@ serf_permissions_digest: >-
 
 haproxy_plugins: "{{ serf_given_settings.plugins | default([]) | selectattr('use', 'eq', 'haproxy') | list }}"
 haproxy_backends: "{{ haproxy_plugins | map(attribute='backend') | list }}"
+# The agent's lines in each backend, as tasks/haproxy.yml has read them for the template.
+haproxy_servers: "{{ haproxy_lines.results | items2dict(key_name='item', value_name='stdout_lines') }}"
 # Whether haproxy.cfg lists servers, and no agent has written to it. A plug-in that has a file of
 # its own never does.
 haproxy_is_hand_written: >-
@@ -46,3 +48,17 @@ haproxy_is_hand_written: >-
   and '# BEGIN serf ' not in haproxy_present.stdout
   and haproxy_plugins | map(attribute='file', default='/etc/haproxy/haproxy.cfg')
   | select('eq', '/etc/haproxy/haproxy.cfg') | list | length > 0 }}
+haproxy_is_in_takeover: "{{ haproxy_is_hand_written or haproxy_takeover.stat.exists }}"
+
+# These read `haproxy_status`, the result of 'serf plugin status -format=json'.
+haproxy_reports: >-
+  {{ (haproxy_status.stdout | default('{}', true) | from_json).plugins | default([])
+  | selectattr('use', 'eq', 'haproxy') | list }}
+haproxy_down: >-
+  {{ haproxy_reports | selectattr('servers', 'defined') | map(attribute='servers.down') | flatten
+  | map(attribute='text') | list }}
+haproxy_is_serving: >-
+  {{ haproxy_status.rc == 0 and haproxy_down | length == 0
+  and haproxy_reports | selectattr('in_step') | selectattr('traffic', 'defined') | selectattr('servers', 'defined')
+  | selectattr('traffic.level', 'in', ['ok', 'note']) | selectattr('traffic.healthy', 'gt', 0)
+  | list | length == haproxy_plugins | length }}

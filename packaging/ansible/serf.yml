@@ -191,7 +191,7 @@
   tasks:
     - name: Take over a live site
       ansible.builtin.include_tasks: tasks/takeover.yml
-      when: haproxy_is_hand_written or haproxy_takeover.stat.exists
+      when: haproxy_is_in_takeover
 
     - name: Write HAProxy's file
       ansible.builtin.import_tasks: tasks/haproxy.yml

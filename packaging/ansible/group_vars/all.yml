@@ -10,5 +10,9 @@ serf_common_settings:
   bodies_dir: /var/lib/serf/bodies
   retry_join: [10.0.0.1, 10.0.0.2]
 
-# The groups that patch-role can patch and reboot. All other machines get that command.
+# The page of the application that the agents and HAProxy check. It must answer with the status 200.
+serf_health_path: /health
+
+# The groups that patch-role can patch and reboot. All other machines get that command. They lose
+# /etc/serf/patch.json and its rule for polkit, if both are unchanged copies from the package.
 serf_patched_groups: [web]

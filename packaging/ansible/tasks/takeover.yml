@@ -12,24 +12,30 @@
     dropped: >-
       {{ haproxy_present.stdout | regex_findall(port_pattern) | difference(planned | regex_findall(port_pattern))
       + haproxy_present.stdout | regex_findall(backend_pattern) | difference(planned | regex_findall(backend_pattern)) }}
+    lost: "{{ others | difference(planned | regex_findall(server_pattern)) }}"
+    lost_message: >-
+      These servers of haproxy.cfg are no members: {{ lost | join(', ') }}. Add each to hosts.ini or
+      to the template, or delete its line on {{ inventory_hostname }}. HAProxy still has all its servers.
   block:
     - name: Stop if the template lacks a port or a backend of the site
       ansible.builtin.fail:
         msg: >-
           templates/haproxy.cfg.j2 lacks these ports and backends of the present haproxy.cfg:
-          {{ dropped | join(', ') }}. Put them into the template, and name the backend of the
-          web servers in group_vars/balancers.yml. HAProxy is unchanged.
+          {{ dropped | join(', ') }}. Name the backend of the web servers in
+          group_vars/balancers.yml, and put the rest into the template. HAProxy is unchanged.
       when: dropped | length > 0
 
+    # Only the text says which findings stop the installation. It goes to the standard error.
     - name: Compare the members with the present servers
       ansible.builtin.shell: >-
-        serf plugin install haproxy -dry-run -format=json
+        set -- serf plugin install haproxy -dry-run
         {% for key, value in (item.where | default({})).items() %}
         -where {{ (key ~ '=' ~ value) | quote }}
         {% endfor %}
         {% for key, value in item.items() if key not in ['use', 'name', 'where'] %}
         -set {{ (key ~ '=' ~ (value if value is string or value is number else value | map('quote') | join(' '))) | quote }}
         {% endfor %}
+        && "$@" -format=json && "$@" >&2
       loop: "{{ haproxy_plugins }}"
       register: comparisons
       changed_when: false
@@ -38,15 +44,31 @@
 
     - name: Stop if a member would be served differently
       vars:
-        found: "{{ item.stdout | from_json }}"
+        result: "{{ comparisons.results[item] }}"
+        found: "{{ result.stdout | from_json }}"
+        reasons: >-
+          {{ (result.stderr | regex_replace('(?s)^.*would stop: ', '')).splitlines()
+          | reject('search', 'add -force$') | list }}
       ansible.builtin.fail:
         msg:
-          - HAProxy is unchanged. An option for -set belongs into group_vars/balancers.yml.
-          - "{{ found.findings | rejectattr('ok') | list if found.would_stop else 'Set server_args: ' ~ found.entry.server_args }}"
-      loop: "{{ comparisons.results | select('contains', 'stdout') | list }}"
-      loop_control:
-        label: "{{ item.item.backend }}"
-      when: found.would_stop or found.entry.server_args | default('check') != item.item.server_args | default('check')
+          - HAProxy is unchanged. An option for -set or -where belongs into group_vars/balancers.yml.
+          - "{{ reasons if found.would_stop else 'Set server_args: ' ~ found.entry.server_args }}"
+      # A failure prints the whole item, so the items are only indexes.
+      loop: "{{ range(haproxy_plugins | length) | list }}"
+      when:
+        - haproxy_is_hand_written
+        - found.would_stop or found.entry.server_args | default('check') != result.item.server_args | default('check')
+
+    # A running plug-in would give these servers traffic as soon as they join, without a comparison.
+    - name: Stop if a server is no member yet
+      vars:
+        others: >-
+          {{ comparisons.results | map(attribute='stdout') | map('from_json') | map(attribute='findings') | flatten
+          | map(attribute='text') | map('regex_findall', '(?:no known member|compared with members): (.*)') | flatten
+          | map('regex_replace', ' [(].*?[)]|,? and [0-9]+ more$', '') | map('split', ', ') | flatten }}
+      ansible.builtin.fail:
+        msg: "{{ lost_message }}"
+      when: haproxy_is_hand_written and lost | length > 0
 
     # If this run stops, the copy tells the next one to go on here.
     - name: Keep a copy of the present file
@@ -61,24 +83,15 @@
 
     - name: Start the plug-ins
       when: not ansible_check_mode
-      vars:
-        plugins: "{{ (status.stdout | from_json).plugins | selectattr('use', 'eq', 'haproxy') | list }}"
-        serving: >-
-          {{ plugins | selectattr('in_step') | selectattr('traffic', 'defined') | selectattr('servers', 'defined')
-          | selectattr('traffic.level', 'in', ['ok', 'note']) | selectattr('traffic.healthy', 'gt', 0)
-          | rejectattr('servers.down') | list }}
-        others: >-
-          {{ plugins | map(attribute='other_servers', default=[]) | flatten
-          | difference(planned | regex_findall(server_pattern)) }}
       block:
         - name: Reload the agent
           ansible.builtin.command: serf reload
 
         - name: Wait until the plug-ins are in step, and their servers are healthy
           ansible.builtin.command: serf plugin status -format=json
-          register: status
+          register: haproxy_status
           changed_when: false
-          until: status.rc == 0 and serving | length == haproxy_plugins | length
+          until: haproxy_is_serving
           retries: "{{ health_retries | default(30) }}"
           delay: 2
           ignore_errors: true
@@ -86,12 +99,12 @@
         - name: Stop if they are not, and say why
           ansible.builtin.command: serf plugin status
           failed_when: true
-          when: status is failed
+          when: haproxy_status is failed
 
+        # The comparison names only the first few servers, and a continued takeover skips it.
         - name: Stop if the site would lose a server
+          vars:
+            others: "{{ haproxy_reports | map(attribute='other_servers', default=[]) | flatten }}"
           ansible.builtin.fail:
-            msg: >-
-              These servers of haproxy.cfg are no members: {{ others | join(', ') }}. Add each to
-              hosts.ini or to the template, or delete its line on {{ inventory_hostname }}. HAProxy
-              still has all its servers.
-          when: others | length > 0
+            msg: "{{ lost_message }}"
+          when: lost | length > 0

@@ -90,6 +90,8 @@ Deno.test("the shipped playbook takes over and runs a site under requests", {
     const { code, stdout } = await site.attempt(install.text);
     assert.notEqual(code, 0, stdout);
     assert.match(stdout, /are no members: spare\./);
+    // A running plug-in would keep the next run from comparing the servers.
+    await site.on("lb", "! grep 'BEGIN serf' /etc/haproxy/haproxy.cfg");
     await site.serves("web1 web2 web3");
     await site.on("lb", "sed -i /spare/d /etc/haproxy/haproxy.cfg");
   });
