@@ -63,9 +63,8 @@
     - name: Stop if a server is no member yet
       vars:
         others: >-
-          {{ comparisons.results | map(attribute='stdout') | map('from_json') | map(attribute='findings') | flatten
-          | map(attribute='text') | map('regex_findall', '(?:no known member|compared with members): (.*)') | flatten
-          | map('regex_replace', ' [(].*?[)]|,? and [0-9]+ more$', '') | map('split', ', ') | flatten }}
+          {{ comparisons.results | map(attribute='stdout') | map('from_json')
+          | map(attribute='other_servers', default=[]) | flatten }}
       ansible.builtin.fail:
         msg: "{{ lost_message }}"
       when: haproxy_is_hand_written and lost | length > 0
@@ -101,7 +100,7 @@
           failed_when: true
           when: haproxy_status is failed
 
-        # The comparison names only the first few servers, and a continued takeover skips it.
+        # A continued takeover has skipped the comparison.
         - name: Stop if the site would lose a server
           vars:
             others: "{{ haproxy_reports | map(attribute='other_servers', default=[]) | flatten }}"

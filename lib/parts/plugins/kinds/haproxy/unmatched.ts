@@ -115,7 +115,8 @@ function otherFindings(
       ? "Drains cannot stop these servers, which match no known member: "
       : "These servers could not be compared with members: ") +
     shortList(labels);
-  if (!mayHideMembers) return [{ isGood: true, text }];
+  const otherServers = others.map(({ name }) => name);
+  if (!mayHideMembers) return [{ isGood: true, text, otherServers }];
   const advice = servers.length === 0
     ? ["'serf plugin status' compares them once the members have joined"]
     : [
@@ -135,7 +136,7 @@ function otherFindings(
     );
   }
   if (usesHash) advice.push(MOVES_KEYS);
-  return [{ isGood: false, text, advice: advice.join(". ") }];
+  return [{ isGood: false, text, advice: advice.join(". "), otherServers }];
 }
 
 /** What a member would need a tag for. */
