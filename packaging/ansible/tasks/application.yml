@@ -35,8 +35,9 @@
     [ -d "$directory" ] || install -d "$directory"
     [ "$(stat -c %U "$directory")" != serf ] || exit 0
     if find "$directory" ! -user root ! -user serf -printf '%u owns %p\n' -quit | grep . >&2; then
-      echo "That user may need to write there. Run 'chown serf $directory' on this machine, and" \
-        "give serf only the files in it that the deploy script changes. Then run the playbook again" >&2
+      echo "That user may need to write there. Give serf $directory, and only the files in it that the" \
+        "deploy script changes. If that user writes to the directory itself, keep its access with" \
+        "'chown serf:ITS_GROUP $directory' and 'chmod 1775 $directory'. Then run the playbook again" >&2
       exit 1
     fi
     chown -R serf "$directory"
