@@ -28,7 +28,7 @@ import { run } from "../tools/run.ts";
 const HOLDS_NO_SECRET = `
   node_name tags tags_file role bind interface advertise profile keyring_file rpc_addr
   tls_cert_file tls_key_file log_level syslog_facility snapshot_path event_log tokens_file
-  bodies_dir discover mdns.interface rpc_tls_addr http_addr http.allow_hosts dns_addr dns.domain
+  bodies_dir catch_up discover mdns.interface rpc_tls_addr http_addr http.allow_hosts dns_addr dns.domain
   dns.transfer dns.notify statsd_addr statsite_addr cluster_name label on_conflict
   check.name check.service check.tcp check.text
   config-sync.config config-sync.mode dns-forward.address dns-forward.domain dnsmasq.domain
