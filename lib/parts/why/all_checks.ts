@@ -6,6 +6,7 @@
 import type { BudgetRate } from "../../kit/budget.ts";
 import { EMPTY_BYTES, utf8Text } from "../../kit/bytes.ts";
 import type { NodeDriver } from "../../net/driver.ts";
+import { monotonicMs } from "../../system/clock.ts";
 import {
   decodeOutputPart,
   decodePage,
@@ -20,6 +21,11 @@ const RATE: BudgetRate = { perSecond: 2, burst: 12 };
 const TIMEOUT_MS = 2_000;
 /** The maximum number of queries for one request, whatever total the member claims. */
 const QUERIES_MAX = 32;
+/**
+ * After this time, further outputs stay cut, ms. Requests share the rate, so a client that gave up and
+ * asked again would otherwise never get an answer.
+ */
+const OUTPUTS_MS = 12_000;
 
 interface MemberCheck extends FailedCheck {
   /** Set if `output` may be only the beginning. */
@@ -48,6 +54,7 @@ export class AllChecks {
    * @throws {StateError} if too many other queries are waiting
    */
   async of(name: string): Promise<MemberChecks> {
+    const endMs = monotonicMs() + OUTPUTS_MS;
     let queriesLeft = QUERIES_MAX;
     const ask: Ask = (payload) =>
       queriesLeft-- > 0 && this.driver.engine.member(name)?.status === "alive"
@@ -57,9 +64,13 @@ export class AllChecks {
         )
         : Promise.resolve(EMPTY_BYTES);
     const { checks, complete } = await listChecks(ask);
+    const askInTime: Ask = (payload) =>
+      monotonicMs() < endMs ? ask(payload) : Promise.resolve(EMPTY_BYTES);
     const whole: MemberCheck[] = [];
     for (const [index, check] of checks.entries()) {
-      whole.push(mayBeCut(check) ? await withOutput(check, index, ask) : check);
+      whole.push(
+        mayBeCut(check) ? await withOutput(check, index, askInTime) : check,
+      );
     }
     return { checks: whole, complete };
   }

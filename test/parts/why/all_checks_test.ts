@@ -77,3 +77,28 @@ Deno.test("an output arrives whole, or is marked as cut", async () => {
     assert.ok(whole.startsWith(cut.output), cut.output);
   }
 });
+
+Deno.test("outputs stay cut if their queries are slow, so that the answer is in time", async () => {
+  const since = "2026-12-21T14:02:00.000Z";
+  const check = {
+    name: "a",
+    state: "warning",
+    since,
+    output: "x".repeat(4_000),
+  };
+  const { now } = performance;
+  let passedMs = 0;
+  performance.now = () => now.call(performance) + passedMs;
+  try {
+    const { checks, complete } = await ask(
+      [check],
+      Infinity,
+      () => passedMs += 5_000,
+    );
+    // The dashboard gives up after 20 s.
+    assert.ok(passedMs < 20_000, `${passedMs} ms`);
+    assert.deepEqual([complete, checks[0]?.truncated], [true, true]);
+  } finally {
+    performance.now = now;
+  }
+});
