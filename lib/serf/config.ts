@@ -342,7 +342,7 @@ export const SERF_SETTINGS = {
     key: "cluster_name",
     takes: 'a string, such as "production"',
     effect:
-      "Sets the `cluster` tag, and refuses members, events and queries of clusters with another name, so that [two clusters stay apart](seeds.md#addresses-that-are-reused)",
+      "Sets the `cluster` tag, and refuses members, events and queries of clusters with another name, so that [two clusters stay apart](network.md#addresses-that-are-reused)",
     limitsAccess: true,
     appliedBy: "restart",
   },

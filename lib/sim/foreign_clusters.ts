@@ -80,7 +80,7 @@ export function makeSeed(cluster: Cluster, seed: SimNode): void {
 
 /**
  * Gives the address of a node that is down to a foreign node, except where the clusters merge by
- * design (`docs/reference/seeds.md`):
+ * design (`docs/reference/network.md`):
  *
  * - A requested join to that address is under way, and at least one cluster has no name.
  * - Neither has a name, and they have the same label or key, which foreign nodes here always copy.

@@ -24,7 +24,7 @@ export const VIEW_SETTINGS = {
     key: "expect",
     takes: "a whole number, such as 5",
     effect:
-      "Number of members, including this one, that should be alive. After a start, plug-ins and DNS get no members until so many are alive. If fewer are alive for a minute, the agent [reports a split cluster](seeds.md#detecting-a-split-cluster). With 0, it reports nothing, and waits for one other member if it has an address to join",
+      "Number of members, including this one, that should be alive. After a start, plug-ins and DNS get no members until so many are alive. If fewer are alive for a minute, the agent [reports a split cluster](network.md#detecting-a-split-cluster). With 0, it reports nothing, and waits for one other member if it has an address to join",
     appliedBy: "reload",
   },
   viewWaitMinMs: time(

@@ -50,7 +50,7 @@ END
       "serf tags": { first: "serf tags -set canary=yes" },
     },
   },
-  "docs/reference/diagnosis.md": {
+  "docs/reference/monitoring.md": {
     notes: {
       "serf why web2": {
         first: `
@@ -95,6 +95,47 @@ END
           machine web1 1 -config-file=web1.json -tag role=web
           machine web2 2 -config-dir=/etc/serf -tag role=web -join=10.0.0.1
           machine db1 3 -config-dir=/etc/serf -tag role=db -join=10.0.0.1`,
+      },
+    },
+  },
+  "docs/reference/pushed-files.md": {
+    notes: {
+      "serf config rollback nginx": {
+        first: `
+          for n in 1 2 3 4; do
+            echo $n | serf config push nginx -
+          done`,
+      },
+    },
+  },
+  "docs/reference/rollouts.md": {
+    before: `
+      install -m 755 /dev/stdin /usr/local/bin/install-release << 'END'
+#!/bin/sh
+[ "$SERF_SELF_NAME" != web3 ] || { echo no space left; exit 1; }
+echo "$1 runs"
+END
+      mkdir /etc/serf
+      echo '{ "tags": { "role": "web" }, "checks": [{ "name": "web", "exec": "true" }], "event_handlers":
+        ["query:deploy=read release; install-release $release"] }' > /etc/serf/web.json`,
+    notes: {
+      "serf rollout -resume -retry": {
+        // The cause is repaired.
+        first: "sed -i '/no space left/d' /usr/local/bin/install-release",
+      },
+      "serf rollout -abort": {
+        skipped: "test/cmd/rollout_real_test.ts has a handler that hangs",
+      },
+      "serf rollout -resume deploy v42": {
+        skipped:
+          "test/parts/rollout/client/coordinator_test.ts kills the command in the middle",
+      },
+      "serf rollout deploy v42": {
+        first: `
+          machine web1 1 -config-dir=/etc/serf
+          for n in 2 3 4; do
+            machine web$n $n -config-dir=/etc/serf -join=10.0.0.1
+          done`,
       },
     },
   },

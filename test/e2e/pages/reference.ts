@@ -110,7 +110,7 @@ END`,
   "docs/reference/library-programs.md": {
     notes: { "node ": { skipped: EMBEDDED } },
   },
-  "docs/reference/seeds.md": {
+  "docs/reference/network.md": {
     // A name server for example.com, which knows web2.
     before: `
       mkdir /etc/serf
