@@ -1,8 +1,8 @@
 /**
  * The library as its users have it: from the packed file, on Node, Bun and Deno.
  *
- * The programs are those of its two pages, as they stand there today and in the last release. Most
- * run as three processes that form a cluster, and must do what the page says of it.
+ * The programs are those of its page and of `demo/library`, today and in the last release. Most
+ * run as three processes that form a cluster, and must do what their description says.
  */
 
 import { checkPrograms, readRecorded } from "../released/releases.ts";
@@ -406,6 +406,10 @@ async function playAll(
   );
   if (errors.length > 0) throw new AggregateError(errors);
 }
+
+Deno.test("each scenario has its program", () => {
+  assert.deepEqual(Object.keys(PROGRAMS).sort(), Object.keys(SCENARIOS).sort());
+});
 
 Deno.test("the packed library works on each runtime", async (test) => {
   using packing = tempFolder();

@@ -10,7 +10,6 @@ const HTTP_AGENT =
 const BUILT = "builds the program that runs here";
 
 const PACKED = "test/packaging/npm_test.ts installs the package";
-const EMBEDDED = "test/packaging/library_test.ts runs these programs";
 const DOCKER = "test/packaging/docker/docker_test.ts types it";
 const KUBERNETES = "test/packaging/kubernetes/real_cluster.ts types it";
 
@@ -107,9 +106,6 @@ END`,
     after: "serf keys -status | grep 'All members encrypt'",
   },
   "docs/reference/library.md": { notes: { "npm ": { skipped: PACKED } } },
-  "docs/reference/library-programs.md": {
-    notes: { "node ": { skipped: EMBEDDED } },
-  },
   "docs/reference/network.md": {
     // A name server for example.com, which knows web2.
     before: `
