@@ -195,8 +195,6 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   ],
   "Response of a source": ["agent/providers/lists.ts RESPONSE_BYTES_MAX"],
   "Targets of SRV": ["agent/providers/dns.ts TARGETS_MAX"],
-  "Running lookups of": ["net/lookup.ts LOOKUPS_MAX"],
-  "Running lookups, if": ["net/lookup.ts BUSY_LOOKUPS"],
   "Age of a missed": ["serf/old_events/old_event_filter.ts EVENT_AGE_MS_MAX"],
   "Events in the shared": ["parts/handlers/handler_queue.ts WAITING_HARD_MAX"],
   "Events in a queue": ["parts/handlers/handler_queue.ts WAITING_MAX"],
@@ -204,9 +202,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Background jobs that can": ["process/program_io.ts BACKGROUND_JOBS_MAX"],
   "Output of a handler,": ["process/program_io.ts OUTPUT_BYTES_MAX"],
   "Tag filters in a query": ["serf/query/filter.ts TAG_FILTERS_MAX"],
-  "Total size of the tag": ["selection/expression.ts EXPRESSION_SIZE_MAX"],
   "Queries that an agent": ["serf/query/running_query.ts QUERIES_MAX"],
-  "Replies that a member": ["serf/query/reply_spreader.ts WAITING_MAX"],
   "Received queries that wait": ["serf/query/lease.ts PENDING_MAX"],
   "Standard output of one member": [
     "wire/query_results.ts RESULT_OUTPUT_BYTES_MAX",
@@ -223,7 +219,6 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Unread events in a stream": ["api/requests.ts EVENTS_WAITING_MAX"],
   "`respondTo` callbacks in progress": ["api/responders.ts RUNNING_MAX"],
   "Clients of the RPC": ["rpc/limits.ts clientsMax"],
-  "Refused clients that are": ["rpc/port/connection.ts REFUSALS_MAX"],
   "A request on": ["rpc/protocol.ts bytesMax"],
   "Streams of one client": ["rpc/protocol.ts STREAMS_MAX"],
   "Unread records in one stream": ["rpc/protocol.ts WAITING_RECORDS_MAX"],
@@ -232,12 +227,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "rpc/protocol.ts RESULT_QUERIES_MAX",
   ],
   "Unread replies to all queries": ["rpc/protocol.ts WAITING_REPLIES_MAX"],
-  "Transfers of the DNS": ["parts/dns/secondaries.ts TRANSFERS_MAX"],
   "A regular expression": ["selection/expression.ts EXPRESSION_SIZE_MAX"],
-  "All expressions in one filter": [
-    "selection/expression.ts EXPRESSION_SIZE_MAX",
-  ],
-  "Cost of applying": ["selection/selection.ts WORK_MAX"],
   "A configuration file": ["agent/config/files.ts CONFIG_BYTES_MAX"],
   "Plug-ins of an agent": ["parts/plugins/entry.ts ENTRIES_MAX"],
   "Health checks of an agent": ["parts/checks/entry.ts CHECKS_MAX"],
@@ -245,12 +235,10 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "A tags file": ["agent/tags/tags_file.ts FILE_BYTES_MAX"],
   "A tokens file": ["access/access_file.ts FILE_BYTES_MAX"],
   "Tokens in the tokens": ["access/access_file.ts TOKENS_MAX"],
-  "A snapshot, which": ["disk/snapshot_disk.ts FILE_BYTES_MAX"],
   "A template of a plug-in": [
     "parts/plugins/kinds/template/parser.ts TEMPLATE_MAX",
   ],
   "A payload from": ["wire/query_results.ts QUERY_FILE_BYTES_MAX"],
-  "Members to which one query": ["serf/query/file_query.ts STREAMS_MAX"],
   "Time to render": [
     "parts/plugins/kinds/template/limits.ts RENDER_MS_MAX",
     "parts/plugins/kinds/template/limits.ts MEMBER_MS_MAX",
@@ -258,9 +246,6 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Output of a template,": ["parts/plugins/kinds/template/limits.ts SIZE_MAX"],
   "All strings, lists": ["parts/plugins/kinds/template/limits.ts MEMORY_MAX"],
   "Time for `nginx": ["parts/plugins/kinds/nginx.ts READING_SECONDS_MAX"],
-  "A file with objects": [
-    "parts/plugins/kinds/nagios/config.ts OBJECTS_BYTES_MAX",
-  ],
   "Standard error of an `exec`": [
     "parts/plugins/kinds/exec.ts LOGGED_LINES_MAX",
     "parts/plugins/kinds/exec.ts LOGGED_LINES_PER_SECOND",
@@ -274,22 +259,13 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Total size of the pushed": ["parts/pushed_files/limits.ts PUSHED_BYTES_MAX"],
   "Number of all files": ["parts/pushed_files/limits.ts STORED_FILES_MAX"],
   "Total size of all files": ["parts/pushed_files/limits.ts STORED_BYTES_MAX"],
-  "Live members in the snapshot": ["serf/snapshot/file.ts MEMBERS_MAX"],
   "Failed members in the snapshot": [
     "serf/snapshot/file.ts FAILED_MEMBERS_MAX",
   ],
   "Members that have": ["serf/snapshot/file.ts LEFT_MEMBERS_MAX"],
   "Servers in `SNAPSHOT.servers`": ["views/member_states.ts FORGOTTEN_MAX"],
-  "Versions of its": ["parts/plugins/cycle/refusals.ts REFUSALS_MAX"],
-  "Unfinished uploads in `bodies_dir`": [
-    "parts/pushed_files/uploads.ts UNFINISHED_MAX",
-  ],
-  "Unfinished downloads in `bodies_dir`,": [
-    "parts/pushed_files/limits.ts FETCHES_MAX",
-  ],
   "The event log": ["parts/journal/settings.ts default"],
   "Records that wait": ["parts/journal/disk.ts WAITING_MAX"],
-  "Runs of the agent whose": ["parts/journal/runs.ts RUNS_MAX"],
   "Recent event history,": [
     "parts/journal/journal.ts RECENT_MAX",
     "parts/journal/journal.ts RECENT_LENGTH_MAX",
@@ -360,7 +336,6 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
 /** Rows whose numbers have no constant of their own, or share one with others. */
 const OTHER_LIMITS = [
   "Decompressed bytes of one packet",
-  "Groups within each other",
   "A response from an agent",
   "A response without",
   "Name, payload and filters",
