@@ -97,7 +97,7 @@ function isNewer(a: Attempt, b: Attempt): boolean {
 
 /**
  * Whether a partition has kept a deploy from the server of an action. "A member can refuse the first
- * command only if it has heard of the later rollout." Source: `docs/reference/rollouts.md`.
+ * command only if it has heard of the later rollout." Source: `docs/internals/guarantees.md`.
  */
 function isUnheardOf(
   { troubles }: History,
