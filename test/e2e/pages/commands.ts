@@ -27,28 +27,7 @@ export const COMMANDS: Readonly<Record<string, Page>> = {
   },
   "docs/reference/json.md": {
     needs: ["jq"],
-    before: `
-      cat > web1.json << 'END'
-{
-  "event_handlers": ["query:version=echo 1.4", "query:deploy=echo deployed"],
-  "checks": [{ "name": "app", "exec": "echo fine" }],
-  "plugins": [{ "use": "hosts", "file": "/etc/hosts.serf" }]
-}
-END
-      touch /etc/hosts.serf
-      echo '{"role": "web"}' > tags.json
-      serf keygen -keyring-file=web1.keys
-      cp web1.keys db1.keys
-      machine web1 1 -config-file=web1.json -tags-file=tags.json -keyring-file=web1.keys -bodies-dir=bodies
-      # The plug-in's last change must be the join of db1 alone.
-      until grep web1 /etc/hosts.serf; do sleep 0.1; done
-      machine db1 2 -tag role=db -keyring-file=db1.keys -join=10.0.0.1
-      until serf check list | grep passing; do sleep 0.1; done
-      echo hello > motd
-      serf config push motd motd`,
-    notes: {
-      "serf tags": { first: "serf tags -set canary=yes" },
-    },
+    before: "machine web1 1 -tag role=web",
   },
   "docs/reference/monitoring.md": {
     notes: {
