@@ -66,7 +66,7 @@ END
       echo 1.4 > /opt/app/VERSION`,
     notes: {
       '{\n  "event_handlers"': { file: "/etc/serf/handlers.json" },
-      "serf query -results disk": {
+      "serf query -results -group version": {
         // The members share one disk, so web1 reads its version from a file of its own.
         first: `
           echo 1.5 > /opt/app/NEWER
