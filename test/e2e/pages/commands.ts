@@ -102,13 +102,6 @@ END
         // The cause is repaired.
         first: "sed -i '/no space left/d' /usr/local/bin/install-release",
       },
-      "serf rollout -abort": {
-        skipped: "test/cmd/rollout_real_test.ts has a handler that hangs",
-      },
-      "serf rollout -resume deploy v42": {
-        skipped:
-          "test/parts/rollout/client/coordinator_test.ts kills the command in the middle",
-      },
       "serf rollout deploy v42": {
         first: `
           machine web1 1 -config-dir=/etc/serf
