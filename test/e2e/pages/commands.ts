@@ -33,6 +33,10 @@ export const COMMANDS: Readonly<Record<string, Page>> = {
     notes: {
       "serf why web2": {
         first: `
+          # The agent of the example for OpenTelemetry has the port.
+          unset OTEL_DENO
+          serf leave
+          while serf info; do sleep 0.1; done
           machine web1 1
           first=$!
           machine web2 2 -join=10.0.0.1
