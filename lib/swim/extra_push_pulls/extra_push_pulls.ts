@@ -8,6 +8,7 @@
  * | `move`         | Members list our name as dead at our old address                           |
  * | `addressForm`  | We have restarted among HashiCorp's agents, see `address_form.ts`          |
  * | `digest`       | A member's digest of recent user events differs from ours                  |
+ * | `memberCount`  | A member knows more live members than we do                                |
  * | `gap`          | A user event that should have arrived is missing                           |
  * | `query`        | A query has come before any state, which would tell whether it is old      |
  *
@@ -50,6 +51,7 @@ export type PushPullReason =
   | "move"
   | "addressForm"
   | "digest"
+  | "memberCount"
   | "gap"
   | "query";
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { decodeEventDigest } from "../../../lib/wire/serf_messages.ts";
+import { WireError } from "../../../lib/wire/wire_error.ts";
+import { decodeDigest, encodeDigest } from "../../../lib/wire/serf_messages.ts";
 import { Parts } from "../../tools/serf/parts.ts";
 
 const NO_BYTES = new Uint8Array(0);
@@ -16,16 +17,22 @@ function hear(parts: Parts, events: string, nowMs = 0): void {
 }
 
 /** The payload of an ack, with a coordinate of a single byte. */
-function ackOf(parts: Parts): Uint8Array {
-  return Uint8Array.of(1, 0xc0, ...parts.userEvents.digest.encode());
+function ackOf(parts: Parts, members = 0): Uint8Array {
+  const digest = encodeDigest(parts.userEvents.digest.current(), members);
+  return Uint8Array.of(1, 0xc0, ...digest);
+}
+
+function differsFrom(parts: Parts, ack: Uint8Array): boolean {
+  const digest = decodeDigest(ack);
+  return digest !== undefined && parts.userEvents.digest.isDifferent(digest);
 }
 
 /** Whether each notices that the other knows other events, a second later. */
 function differences(a: Parts, b: Parts, nowMs = 1_000): [boolean, boolean] {
   a.nowMs = b.nowMs = nowMs;
   return [
-    a.userEvents.digest.isDifferent(ackOf(b)),
-    b.userEvents.digest.isDifferent(ackOf(a)),
+    differsFrom(a, ackOf(b)),
+    differsFrom(b, ackOf(a)),
   ];
 }
 
@@ -35,7 +42,7 @@ Deno.test("members that know the same events have equal digests", () => {
   hear(b, "4d 2c 2b 1a");
   assert.deepEqual(differences(a, b), [false, false]);
   a.nowMs = 1_000;
-  assert.deepEqual(decodeEventDigest(ackOf(a))?.count, 5);
+  assert.deepEqual(decodeDigest(ackOf(a))?.count, 5);
 });
 
 Deno.test("a member that lacks an event is noticed from both sides", () => {
@@ -69,20 +76,30 @@ Deno.test("members compare only times that both should know", () => {
 
 Deno.test("acks have no digest in a quiet cluster, and HashiCorp's have none at all", () => {
   const parts = new Parts();
-  assert.equal(parts.userEvents.digest.encode().length, 0);
+  assert.equal(ackOf(parts).length, 2);
   hear(parts, "1a");
   parts.nowMs = 10_000;
-  assert.ok(parts.userEvents.digest.encode().length > 0);
+  assert.ok(ackOf(parts).length > 2);
   parts.nowMs = 10_001;
-  assert.equal(parts.userEvents.digest.encode().length, 0);
+  assert.equal(ackOf(parts).length, 2);
   for (const payload of [NO_BYTES, Uint8Array.of(1, 0xc0)]) {
-    assert.equal(parts.userEvents.digest.isDifferent(payload), false);
+    assert.equal(differsFrom(parts, payload), false);
   }
-  assert.equal(
-    parts.userEvents.digest.isDifferent(Uint8Array.of(1, 0xc0, 7)),
-    false,
+  assert.throws(() => decodeDigest(Uint8Array.of(1, 0xc0, 7)), WireError);
+});
+
+Deno.test("the number of members says nothing about events, and travels with or without them", () => {
+  const [a, quiet] = [new Parts(), new Parts()];
+  hear(a, "1a 2b");
+  a.nowMs = 1_000;
+  assert.equal(differsFrom(a, ackOf(quiet, 7)), false);
+  assert.equal(differsFrom(quiet, ackOf(a, 7)), true);
+  assert.deepEqual(
+    [ackOf(quiet, 7), ackOf(a, 7), ackOf(a)].map((ack) =>
+      decodeDigest(ack)?.members
+    ),
+    [7, 7, 0],
   );
-  assert.equal(parts.takeLog().length, 1);
 });
 
 Deno.test("a member that has joined after the first events can compare the recent ones", () => {
@@ -91,5 +108,5 @@ Deno.test("a member that has joined after the first events can compare the recen
   joiner.core.oldEventFilter.restored(3n);
   hear(a, "3c", 60_000);
   a.nowMs = joiner.nowMs = 61_000;
-  assert.equal(joiner.userEvents.digest.isDifferent(ackOf(a)), true);
+  assert.equal(differsFrom(joiner, ackOf(a)), true);
 });

@@ -184,3 +184,14 @@ export function restartElsewhere(take: Variant): number[] {
   scenario.cluster.relocate(node);
   return [scenario.timeUntil(() => scenario.agree(scenario.members))];
 }
+
+/** A member is cut off while another joins: from the end of the cut until it knows that one, ms. */
+export function arrivalMissed(take: Variant): number[] {
+  const scenario = new ExtensionScenario(take, { nodes: 100, spare: 1 });
+  const [newcomer] = scenario.spares as [SimNode];
+  const alone = scenario.pick();
+  const join = () => scenario.cluster.start(newcomer, [scenario.pick(alone)]);
+  scenario.cutOff(alone, 2_000, join);
+  const isKnown = () => alone.engine?.swim.member(newcomer.name) !== undefined;
+  return [scenario.timeUntil(isKnown)];
+}

@@ -31,6 +31,7 @@ const NOT_IN_UPSTREAM: ReadonlySet<Extension> = new Set([
   "introduction",
   "move",
   "digest",
+  "memberCount",
   "gap",
 ]);
 

@@ -10,6 +10,7 @@ import {
   stormTimes,
 } from "./event_scenarios.ts";
 import {
+  arrivalMissed,
   crashTime,
   failuresAfterLongCut,
   failuresInOverload,
@@ -216,6 +217,14 @@ export const ROWS: readonly Row[] = [
     summary: "median",
     seeds: 30,
     play: (take) => lastEventMissed(take, { nodes: 7 }),
+  },
+  {
+    title: "push/pull: member count",
+    extension: "memberCount",
+    measure: "new member known after a partition of 2 s, 100 members",
+    summary: "median",
+    seeds: 30,
+    play: arrivalMissed,
   },
   {
     title: "push/pull: gap",

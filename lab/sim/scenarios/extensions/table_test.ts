@@ -27,6 +27,7 @@ const SEEDS: Readonly<Record<Measured, number>> = {
   introduction: 2,
   move: 2,
   digest: 3,
+  memberCount: 3,
   gap: 3,
   eventLinks: 2,
 };
