@@ -7,6 +7,7 @@
  * and link each file, so modules that are loaded together are in one:
  *
  *     start ──▶ program ──▶ client       commands that only talk to an agent
+ *                      ├──▶ common       what `query` and other quick commands need on top
  *                      ├──▶ shared       what several commands and parts need
  *                      └──▶ agent ──▶ later   doctor, views, checks: when asked for
  *
@@ -47,7 +48,7 @@ function joinedFiles(): CodeSplittingGroup[] {
     // The entry point shares the launcher with the agent, and must not load the agent for it.
     {
       name: "program",
-      test: modules("cmd/mod", "lib/platform/launcher"),
+      test: modules("cmd/mod", "lib/kit/version", "lib/platform/launcher"),
     },
     {
       name: "client",
@@ -56,6 +57,20 @@ function joinedFiles(): CodeSplittingGroup[] {
         "lib/api/rpc_client",
         // These are loaded on demand, and would otherwise pull in the agent.
         ...["lib/net/retry_refused", "lib/net/resolve"],
+      ),
+    },
+    {
+      name: "common",
+      test: modules(
+        ...["cmd/query/targets", "cmd/query/results", "lib/api/query_results"],
+        // `check`, `join`, `metrics`, `reload` and `tags` need nothing else of the shared file.
+        ...["lib/net/seed_scheme", "lib/agent/metrics_text"],
+        ...["lib/agent/reload_result", "lib/agent/runtime_path"],
+        ...[
+          "lib/disk/paths",
+          "lib/kit/service_tags",
+          "lib/parts/checks/requests",
+        ],
       ),
     },
     {

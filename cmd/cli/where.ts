@@ -6,7 +6,9 @@
 
 import {
   type Condition,
+  needsCompiler,
   type Selectable,
+  selectMembers,
   tagOf,
 } from "../../lib/selection/selection.ts";
 import { wildcardAdvice } from "./expressions.ts";
@@ -75,6 +77,12 @@ export async function adviseOnSelection(
   { onlyTypos = false } = {},
 ): Promise<void> {
   if (conditions.length === 0) return;
+  // The usual case needs no advice, and so saves the time to load the compiler of expressions.
+  const isPlain = !needsCompiler({ more: conditions }) &&
+    !conditions.some(({ isNegated }) => isNegated);
+  if (isPlain && selectMembers(members, conditions, undefined).length > 0) {
+    return;
+  }
   const { knownOf } = await import("../../lib/rpc/where.ts");
   const advice = await import("../../lib/selection/selection_advice.ts");
   const known = await knownOf(members);

@@ -132,6 +132,25 @@ Deno.test("a command that talks to an agent needs four files", async () => {
   }
 });
 
+Deno.test("a query and other quick commands load no large file of the agent", async () => {
+  const modules = await readAtStart(ALL_FILES);
+  const large = ["shared", "agent", "later"].map(chunkOf);
+  for (
+    const file of [
+      "common",
+      "check",
+      "join",
+      "metrics",
+      "reload",
+      "tags",
+      "version",
+    ]
+  ) {
+    const loaded = loadedWith([chunkOf(file)], modules);
+    assert.deepEqual(large.filter((name) => loaded.has(name)), [], file);
+  }
+});
+
 Deno.test("Deno reads late what most starts don't need", async () => {
   const rare = ["http_port", "haproxy", "template", "discovery"];
   const before = await readAtStart(ALL_FILES);
