@@ -1,9 +1,9 @@
 /**
  * The features of the demo agents, and example commands that use them.
  *
- * Each agent has a role, may be drained, and answers the query `load`. It handles `deploy`, as an
- * event or in a rollout, by writing the payload to a file. The demo reports these files, so the
- * user sees the release arrive.
+ * Each agent has a role and a health check, may be drained, and answers the query `load`. It
+ * handles `deploy`, as an event or in a rollout, by writing the payload to a file. The demo reports
+ * these files, so the user sees the release arrive.
  */
 
 import { delimiter, join, relative } from "node:path";
@@ -29,8 +29,13 @@ export class Services implements Disposable {
 
   constructor(names: readonly string[]) {
     this.#names = names;
-    // This setting has no flag.
-    Deno.writeTextFileSync(this.#configFile, '{ "allow_drain": true }');
+    // These settings have no flags. The demo has no application, so the check only tests that
+    // the directory of the releases exists.
+    const checks = [{ name: "app", exec: `cd ${quoted(this.#folder)}` }];
+    Deno.writeTextFileSync(
+      this.#configFile,
+      JSON.stringify({ allow_drain: true, checks }),
+    );
   }
 
   /** The flags of `serf agent` for one of the agents. */
@@ -148,12 +153,14 @@ export function surroundings(): TourEnvironment {
 /** How a user starts the Deno that runs the demo: by npx, by its name, or by its path. */
 export function typedDeno(
   execPath: string = Deno.execPath(),
-  searchPath: string = Deno.env.get("PATH") ?? "",
+  env: Partial<Record<"PATH" | "npm_command", string | undefined>> = {
+    PATH: Deno.env.get("PATH"),
+    npm_command: Deno.env.get("npm_command"),
+  },
 ): string {
-  if (/[\\/]_npx[\\/]/.test(execPath)) {
-    return `npx -y deno@${Deno.version.deno}`;
-  }
-  const isFound = searchPath.split(delimiter).some((folder) =>
+  // npx adds directories to the search path, which the user's other terminal lacks.
+  if (env.npm_command === "exec") return `npx -y deno@${Deno.version.deno}`;
+  const isFound = (env.PATH ?? "").split(delimiter).some((folder) =>
     isSameFile(join(folder, IS_WINDOWS ? "deno.exe" : "deno"), execPath)
   );
   return isFound ? "deno" : quoted(execPath);

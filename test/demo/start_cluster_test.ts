@@ -101,17 +101,23 @@ Deno.test(
       assert.deepEqual([code, stderr], [0, ""], stdout);
       return stdout;
     };
-    const members = await type(commands.shift());
+    const members = commands.shift();
+    // A member has the tag `check` until the first result of its check.
+    await until(
+      "the members",
+      async () => /^(n[12] .* alive +role=web\n){2}$/.test(await type(members)),
+    );
     const query = await type(commands.shift());
     const event = await type(commands.shift());
-    assert.match(members, /^n2 .* alive +role=web$/m);
     assert.match(query, /^n1 +ok .*\d\nn2 +ok .*\d\n2 of 2 succeeded\n$/);
     assert.match(event, /^Event 'deploy' dispatched/);
     for (const name of ["n1", "n2"]) {
       const report = new RegExp(`deploy v1.2 handled by .*${name}`);
       await until(`the event at ${name}`, () => report.test(demo.stdout));
     }
-    assert.match(await type(commands.shift()), /^Done: 2 ok$/m);
+    const rollout = await type(commands.shift());
+    assert.match(rollout, /^Done: 2 ok$/m);
+    assert.doesNotMatch(rollout, /not verified/i);
     await until(
       "the release",
       () => /deploy v2 handled by n2/.test(demo.stdout),

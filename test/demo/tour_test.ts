@@ -14,10 +14,13 @@ Deno.test("typedDeno() names a command that the user has", {
   ignore: Deno.build.os === "windows",
 }, () => {
   using folder = tempFolder();
-  assert.equal(typedDeno(folder.write("deno", ""), folder.path), "deno");
-  assert.equal(typedDeno("/my tools/deno", folder.path), "'/my tools/deno'");
+  const deno = folder.write("deno", "");
+  const env = { PATH: folder.path };
+  assert.equal(typedDeno(deno, env), "deno");
+  assert.equal(typedDeno("/my tools/deno", env), "'/my tools/deno'");
+  // The user's own search path lacks the directory that npx has added.
   assert.equal(
-    typedDeno("/root/.npm/_npx/05f8/node_modules/deno/deno"),
+    typedDeno(deno, { ...env, npm_command: "exec" }),
     `npx -y deno@${Deno.version.deno}`,
   );
 });
