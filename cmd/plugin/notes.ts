@@ -66,8 +66,8 @@ export async function notesText(
   const forRoot = isTerminal && hasWritten
     ? []
     : await rootAdvice(rootLines, columns);
-  const isSetUp = kind.needsNoSetup || !needsInstructions(findings, status);
-  const setup = isTerminal && isSetUp ? [] : [
+  const isSetUp = isTerminal && !needsInstructions(findings, status);
+  const setup = kind.needsNoSetup || isSetUp ? [] : [
     "In the other program, unless it has this already:",
     ...instructionLines(instructions, columns),
   ];

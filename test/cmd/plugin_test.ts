@@ -230,6 +230,12 @@ Deno.test("a wrapped status keeps a line for root's list whole", () => {
   );
 });
 
+Deno.test("a kind that needs no set-up gets no instructions, even in a pipe", async () => {
+  const kind = await loadKind("hosts");
+  const notes = { kind, findings: [], rootLines: [], instructions: "Nothing" };
+  assert.equal(await notesText(notes, new FakeTerminal()), "");
+});
+
 Deno.test("a terminal shows the problems and copied options of a plug-in that is in step", async () => {
   const terminal = new FakeTerminal();
   terminal.isTerminal = true;
