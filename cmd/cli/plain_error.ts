@@ -1,5 +1,5 @@
 /**
- * Rewrites three errors of HashiCorp's Serf for a person. They are chains of Go's errors, with the
+ * Rewrites some errors of HashiCorp's Serf for a person. They are chains of Go's errors, with the
  * cause at the end. Pipes and files get them unchanged, because scripts read them.
  */
 
@@ -10,6 +10,7 @@ import {
   invalidKeysText,
   JOIN_ERROR,
   joinFailureText,
+  NO_EXPLICIT_IP,
   patternOf,
   problemListText,
   resolveFailureText,
@@ -18,6 +19,9 @@ import {
 
 const BIND_CHAIN = new RegExp(
   `^${patternOf(bindText, ".*")} listen (?:tcp|udp) (\\S+): (?:bind: )?`,
+);
+const NO_ADDRESS_CHAIN = new RegExp(
+  `^${patternOf(bindText, ".*")}${NO_EXPLICIT_IP}`,
 );
 const JOIN_LIST = new RegExp(
   `^(?:${JOIN_ERROR}: )?\\d+ errors?${ERRORS_OCCURRED}\n(\t\\* (?:${
@@ -47,6 +51,10 @@ const SUGGESTION = new RegExp(`${patternOf(suggestionText, "(.*)", "(.*)")}$`);
 export function plainError(message: string): string {
   return message
     .replace(BIND_CHAIN, "Cannot listen on $1: ")
+    .replace(
+      NO_ADDRESS_CHAIN,
+      "Cannot start: this machine has no address that other members can reach",
+    )
     .replace(SYNTAX, "")
     .replace(JOIN_LIST, (_, items: string) => joinText(items))
     .replace(

@@ -41,8 +41,7 @@ Deno.test(
   async () => {
     const hints: Readonly<Record<string, string>> = {
       "-node=n1":
-        "-bind or -advertise must name an address, since this machine has no address " +
-        "that other members can reach; 127.0.0.1 is enough for a local test",
+        "-bind or -advertise must name an address; 127.0.0.1 is enough for a local test",
       "-bind=127.0.0.1:80":
         "-bind must name another port; those below 1024 need root or " +
         "CAP_NET_BIND_SERVICE",

@@ -206,8 +206,7 @@ const BIND_HINTS: readonly (readonly [RegExp, string])[] = [
   [/cannot assign requested address$/, "must name an address of this machine"],
   [
     new RegExp(`${NO_EXPLICIT_IP}$`),
-    "or -advertise must name an address, since this machine has no address that other members can reach; " +
-    "127.0.0.1 is enough for a local test",
+    "or -advertise must name an address; 127.0.0.1 is enough for a local test",
   ],
 ];
 

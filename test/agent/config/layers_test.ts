@@ -109,8 +109,7 @@ Deno.test("explainError() says what helps if the system refuses an address", () 
       [
         "bind",
         "no IP address to announce found for 0.0.0.0:7946, and explicit IP not provided",
-        "-bind or -advertise must name an address, since this machine has no address " +
-        "that other members can reach; 127.0.0.1 is enough for a local test",
+        "-bind or -advertise must name an address; 127.0.0.1 is enough for a local test",
       ],
     ];
   for (const [setting, message, advice] of cases) {

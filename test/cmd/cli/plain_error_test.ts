@@ -30,3 +30,15 @@ Deno.test("a failed join names each address with its cause, but only on a termin
   );
   assert.equal(shown(text, false), `${text}\n`);
 });
+
+Deno.test("a start without an address gives its cause once, but only on a terminal", () => {
+  const text = "Failed to start the Serf agent: Error creating Serf: " +
+    "Failed to create memberlist: Could not set up network transport: " +
+    "failed to obtain an address: no IP address to announce found for " +
+    "0.0.0.0:7946, and explicit IP not provided";
+  assert.equal(
+    shown(text),
+    "Cannot start: this machine has no address that other members can reach\n",
+  );
+  assert.equal(shown(text, false), `${text}\n`);
+});
