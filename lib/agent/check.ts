@@ -19,7 +19,7 @@ import { isMadeByService } from "../disk/usable.ts";
 import { checkBind } from "../net/listen_check.ts";
 import { resolveBindAddress } from "../net/resolve.ts";
 import { UNIX_SCHEME } from "../net/endpoint.ts";
-import { schemeOf, shownSeed } from "../net/seed_scheme.ts";
+import { isUnsupportedSrv, schemeOf, shownSeed } from "../net/seed_scheme.ts";
 import { configFiles } from "./config/files.ts";
 import {
   DEFAULT_BIND_PORT,
@@ -202,27 +202,28 @@ export async function environmentProblems(
       add(validationError);
     }
   }
-  await checkSeedFiles(merged, log).catch(add);
+  await checkLocalSeeds(merged, log).catch(add);
   return problems;
 }
 
 /**
- * Reads the seeds that are files, as a start does. Other providers are not queried, because they
- * may not be running yet.
+ * Resolves the seeds whose outcome needs no network, as a start does: files, and unsupported names.
+ * Other providers are not queried, because they may not be running yet.
  *
  * @throws {AgentStartError} if no seed of `start_join` yields an address
  */
-async function checkSeedFiles(
+async function checkLocalSeeds(
   { startJoin, retryJoin }: MergedSettings,
   log: Pick<AgentLog, "log">,
 ): Promise<void> {
-  const isFile = (seed: string) => schemeOf(seed) === "file";
-  if (![...startJoin, ...retryJoin].some(isFile)) return;
+  const isLocal = (seed: string) =>
+    schemeOf(seed) === "file" || isUnsupportedSrv(seed);
+  if (![...startJoin, ...retryJoin].some(isLocal)) return;
   const { resolveProviderSeed } = await import("./providers/resolve.ts");
   const { signal } = new AbortController();
   const warnings: string[] = [];
   const failureOf = async (seed: string): Promise<string | undefined> => {
-    if (!isFile(seed)) return undefined;
+    if (!isLocal(seed)) return undefined;
     const from = `from '${shownSeed(seed)}'`;
     const warn = (text: string) => {
       warnings.push(`Seeds ${from}: ${text}`);

@@ -31,6 +31,17 @@ export function schemeOf(seed: string): Scheme | undefined {
   return SCHEMES.find((known) => known === scheme.toLowerCase());
 }
 
+/** Whether a DNS name has a label like `web_app`, which Deno's resolver refuses. */
+export function hasInnerUnderscore(name: string): boolean {
+  return /(^|\.)[^._]+_/.test(name);
+}
+
+/** Whether a seed is `srv:` with a name that can never be resolved. */
+export function isUnsupportedSrv(seed: string): boolean {
+  return schemeOf(seed) === "srv" &&
+    hasInnerUnderscore(seed.slice("srv:".length));
+}
+
 /**
  * Returns a seed without its secrets, for messages and logs. A URL loses its user, password and
  * query, which often has a token. A command loses the values of secret arguments. The same holds

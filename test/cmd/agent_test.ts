@@ -126,9 +126,12 @@ Deno.test("agent fails like HashiCorp's Serf, with the same messages and exit co
       ? listenAt(addresses.at(recording.name.includes("rpc") ? 1 : 0) as string)
       : undefined;
     const printed = await serf(["agent", ...args]);
+    if (recording.name.includes("join-fail")) {
+      assert.match(printed.stdout, /With -retry-join instead of -join/);
+    }
     // Our additional line.
     const said = printed.stdout.replace(
-      /^ {4}(did you mean|-[a-z-]+|\S+, line 1, column) .*\n/m,
+      /^ {4}(did you mean|The agent has stopped\.|-[a-z-]+|\S+, line 1, column) .*\n/m,
       "",
     );
     assert.deepEqual(
