@@ -182,12 +182,33 @@ function exactExpression(name: string, known: ReadonlySet<string>): string {
   return isExact ? name : literalExpression(name);
 }
 
+/** The results of `wildNames`, by the members' names and the shape. Many names share a shape. */
+const wildNamesCache = new WeakMap<
+  ReadonlySet<string>,
+  Map<string, ReadonlySet<string>>
+>();
+
 /** Whether a name, whose only special characters are dots, matches another as an expression. */
 function dotsMatchOther(name: string, known: ReadonlySet<string>): boolean {
   if (!name.includes(".")) return false;
-  const pattern = new RegExp(`^${name}$`, "u");
+  const shape = name.replace(/[^.]/gu, "x");
+  return wildNamesCache.getOrInsertComputed(known, () => new Map())
+    .getOrInsertComputed(shape, () => wildNames(shape, known))
+    .has(name);
+}
+
+/**
+ * Returns all names of one shape that match another name as expressions.
+ *
+ * @param shape has the length and the dots of these names, such as `xxx.xx` for `web.eu`
+ */
+function wildNames(shape: string, known: ReadonlySet<string>): Set<string> {
+  const parts = shape.split(".").map(({ length }) => `(.{${length}})`);
+  const pattern = new RegExp(`^${parts.join(".")}$`, "u");
+  const names = new Set<string>();
   for (const other of known) {
-    if (other !== name && pattern.test(other)) return true;
+    const dotted = pattern.exec(other)?.slice(1).join(".") ?? other;
+    if (dotted !== other) names.add(dotted);
   }
-  return false;
+  return names;
 }

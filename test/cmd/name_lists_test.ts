@@ -29,6 +29,42 @@ Deno.test("withExactNames() leaves patterns and exclusions as they are", () => {
   ) assert.equal(withExactNames(text, known), text);
 });
 
+Deno.test("withExactNames() escapes just the dots that match another name", () => {
+  const names = [
+    "a.b.c",
+    "a-b.c",
+    "a.b-d",
+    "a.bc",
+    "x.y",
+    "x😀y",
+    "...",
+    "a..",
+  ];
+  const known = new Set(names);
+  for (const name of names) {
+    const pattern = new RegExp(`^${name}$`, "u");
+    const isWild = names.some((other) => other !== name && pattern.test(other));
+    assert.equal(
+      withExactNames(`name=${name}`, known),
+      `name=${isWild ? name.replaceAll(".", "\\.") : name}`,
+    );
+  }
+});
+
+Deno.test("withExactNames() does not read all members for each name", () => {
+  let passes = 0;
+  class CountingSet extends Set<string> {
+    override [Symbol.iterator]() {
+      passes++;
+      return super[Symbol.iterator]();
+    }
+  }
+  const names = Array.from({ length: 1_000 }, (_, i) => `web${i}.example.org`);
+  const text = `name=${names.join("|")}`;
+  assert.equal(withExactNames(text, new CountingSet(names)), text);
+  assert.ok(passes < 10, `${passes} passes`);
+});
+
 Deno.test("namesInLines() reads pssh's users and addresses, unless the line is a name", () => {
   const members = Object.entries({
     "web1": "10.0.0.1",
