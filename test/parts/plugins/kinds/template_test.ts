@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { Liquid } from "liquidjs";
+import { renderWithinLimits } from "../../../../lib/parts/plugins/kinds/template/limits.ts";
 import { checkNames } from "../../../../lib/parts/plugins/kinds/template/names.ts";
 import {
   ESCAPES,
@@ -441,5 +442,38 @@ Deno.test("a template that needs too much gets a plain message", async () => {
       return await plugin.failure();
     };
     assert.match(await failure().catch(({ message }) => message), expected);
+  }
+});
+
+Deno.test("the time limit interrupts a filter", () => {
+  const liquid = new Liquid();
+  for (
+    const filter of [
+      'where_exp: "n", "n.value > 0"',
+      'where: "value", 1',
+      'map: "value"',
+    ]
+  ) {
+    // Each item takes a millisecond, so the limit is reached in the middle of the list.
+    let nowMs = 0;
+    const { now } = performance;
+    using stack = new DisposableStack();
+    stack.defer(() => void (performance.now = now));
+    performance.now = () => nowMs;
+    const members = [{
+      items: Array(10_000).fill({
+        get value() {
+          return ++nowMs;
+        },
+      }),
+    }];
+    const templates = liquid.parse(
+      `{% assign a = members[0].items | ${filter} %}`,
+    );
+    assert.throws(
+      () => renderWithinLimits(liquid, templates, { members }),
+      /template render limit/,
+    );
+    assert.ok(nowMs < 2_000, filter);
   }
 });

@@ -11,7 +11,6 @@ import {
   filters,
   type Liquid,
   type Template,
-  toValueSync,
 } from "liquidjs";
 
 /**
@@ -20,6 +19,8 @@ import {
  */
 const RENDER_MS_MAX = 1_000;
 const MEMBER_MS_MAX = 0.5;
+/** Reading the clock at each step of Liquid's generators would slow down rendering. */
+const STEPS_PER_CHECK = 256;
 /** The most characters or items of the output, or of one value. No plug-in writes a longer file. */
 const SIZE_MAX = 16_777_216;
 /** The most characters and items of all values that one rendering builds. */
@@ -48,8 +49,38 @@ export function renderWithinLimits(
     memoryLimit: new MemoryLimit(),
   });
   const output = new LimitedOutput();
-  toValueSync(liquid.renderer.renderTemplates(templates, context, output));
+  runInTime(
+    liquid.renderer.renderTemplates(templates, context, output),
+    context,
+  );
   return output.buffer;
+}
+
+/**
+ * Runs one of Liquid's generators, which yield further generators to get their results. Liquid's
+ * own `toValueSync` does the same, but then the time is checked only between tags, and never while
+ * a filter goes through a list.
+ */
+function runInTime(root: unknown, { renderLimit }: Context): void {
+  let count = 0;
+  const resultOf = (task: unknown): unknown => {
+    if (++count % STEPS_PER_CHECK === 0) renderLimit.check();
+    if (!(task instanceof Iterator)) return task;
+    const generator = task as Generator;
+    let step = generator.next();
+    while (!step.done) {
+      let result: unknown;
+      try {
+        result = resultOf(step.value);
+      } catch (error) {
+        step = generator.throw(error);
+        continue;
+      }
+      step = generator.next(result);
+    }
+    return resultOf(step.value);
+  };
+  resultOf(root);
 }
 
 /** @throws {SizeError} if a string or a list of this length is too long */
