@@ -29,7 +29,11 @@ import { PING_QUERY } from "./member_queries.ts";
 /** Copies leave in batches, so that the replies do not overflow our socket. */
 const BATCH_MIN = 32;
 const BATCH_PAUSE_MS = 20;
-/** Larger clusters get larger batches, so that a round ends within `QUERY_LIFETIME_MS_MIN`. */
+/**
+ * In the first round, larger clusters get larger batches, so that it ends within
+ * `QUERY_LIFETIME_MS_MIN`. Later rounds must leave us time to read: most of the silent members have
+ * the query, and are spreading their replies (`reply_spreader.ts`).
+ */
 const BATCHES_MAX = 32;
 /** If a fifth of all packets is lost, all rounds miss a member once in 400,000 times. */
 const ROUNDS = 8;
@@ -60,7 +64,7 @@ export class DirectQuery {
   readonly #core: SerfCore;
   readonly #query: QueryMessage;
   readonly #beganMs: number;
-  readonly #batchSize: number;
+  #batchSize: number;
   /** The members that have not replied. */
   readonly #silent: Set<string>;
   /** The members that still get a copy in this round. */
@@ -111,6 +115,7 @@ export class DirectQuery {
     if (this.#due.length > 0) return this.#timer?.set(nowMs + BATCH_PAUSE_MS);
     if (this.#round === ROUNDS || this.#silent.size === 0) return this.stop();
     this.#round++;
+    this.#batchSize = BATCH_MIN;
     this.#due = [...this.#silent];
     this.#timer?.set(nowMs + config.swim.profile.probeTimeoutMs / 2);
   }
