@@ -244,7 +244,7 @@ export const SWIM_SETTINGS = {
     default: true,
     key: "crash_evidence",
     effect:
-      "Declares a member failed within a second if its machine refuses connections and other members confirm that",
+      "Declares a member failed without the usual wait if its machine refuses connections and other members confirm that",
     appliedBy: "reload",
   },
   silenceEvidence: {
