@@ -1,6 +1,5 @@
 /**
- * What `deno task lab record` measures: the tables of docs/benchmarks.md and
- * docs/internals/simulations.md.
+ * What `deno task lab record` measures: the tables of `MEASURED_PAGES`.
  *
  * A command prints Markdown tables on standard output. Tables with the same header become one, also
  * across commands. A command that exits with an error has found a violated guarantee, and changes
@@ -16,6 +15,7 @@ import { columns, rows, rowsWith, transpose } from "./tables.ts";
 /** The pages whose tables are all measurements. */
 export const MEASURED_PAGES = [
   "docs/benchmarks.md",
+  "docs/internals/benchmarks.md",
   "docs/internals/simulations.md",
 ];
 /** The pages that a record fills. */
@@ -107,11 +107,6 @@ const SERVICE_ROWS = {
   "proxy": "Behind a proxy that accepts every connection",
   "udp": "UDP service",
 } as const;
-
-/** The title of a row in the tables of the part `cluster`. */
-export type ClusterRow =
-  | typeof CLUSTER_TIMES[keyof typeof CLUSTER_TIMES]
-  | typeof CLUSTER_COSTS[keyof typeof CLUSTER_COSTS];
 
 /** The title of the first column, which depends on the size of the cluster. */
 function firstTitleOf(table: Table): string {

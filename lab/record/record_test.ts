@@ -66,7 +66,7 @@ Deno.test("a record runs what is missing, and fills its slots in the page", asyn
     const broken = printing(script("broken", `${table}; Deno.exit(1);`));
     const lines: string[] = [];
     const first: Summary = {
-      part: "broken",
+      parts: ["broken"],
       show: ([table]) => [["summary"], [table?.[1]?.[0] ?? ""]],
     };
     const options = {
@@ -190,7 +190,11 @@ Deno.test("the summaries in the pages agree with the tables of the parts", () =>
   );
   const shown = (slot: string) => tablesOf(textIn(pages, slot));
   for (const [name, summary] of Object.entries(SUMMARIES)) {
-    assert.deepEqual(shown(name), [summary.show(shown(summary.part))], name);
+    assert.deepEqual(
+      shown(name),
+      [summary.show(summary.parts.flatMap(shown))],
+      name,
+    );
   }
 });
 

@@ -1,41 +1,38 @@
 /**
- * The tables of the README, which repeat the most important figures. They are computed from the
- * record, so they cannot go stale.
+ * The table of the README, which repeats the best and the worst figures. It is computed from the
+ * record, so it cannot go stale.
  */
 
 import type { Table } from "../../build/markdown.ts";
-import type { ClusterRow } from "./parts.ts";
 import { rows } from "./tables.ts";
 
 export interface Summary {
-  /** The name of the part whose figures it repeats. */
-  readonly part: string;
-  /** Computes the summary from the tables that the page shows for that part. */
+  /** The names of the parts whose figures it repeats. */
+  readonly parts: readonly string[];
+  /** Computes the summary from the tables that the page shows for those parts. */
   readonly show: (tables: readonly Table[]) => Table;
 }
 
-const README_ROWS: readonly ClusterRow[] = [
-  "An event has reached all members",
-  "In a storm, an event has reached a member",
-  "A killed agent is `failed` everywhere",
-  "A silent machine gets no more traffic",
-  "A silent machine is `failed` everywhere",
-  "Start of an agent",
-];
-
-const WORKING_ROWS = [
-  "Resident memory of a web server's agent",
-  "Anonymous memory of a web server's agent",
-];
-
-/** Selects rows of tables that have the same header. */
-function pick(tables: readonly Table[], titles: readonly string[]): Table {
-  const merged = tables.flatMap((table, i) => table.slice(i === 0 ? 0 : 1));
-  return rows(merged, Object.fromEntries(titles.map((each) => [each, each])));
-}
+/** The titles in the README, by those in the tables. The first row with a title counts. */
+const README_ROWS = {
+  "An event has reached all members": "15 agents: an event has reached all",
+  "A killed agent is `failed` everywhere":
+    "15 agents: a killed agent is `failed` everywhere",
+  "All start at once, and all know all":
+    "100 agents start at once, and all know all",
+  "Start of an agent": "Start of one agent",
+  "Resident memory of a web server's agent":
+    "Resident memory of a working agent",
+};
 
 /** By the name of the slot. */
 export const SUMMARIES: Readonly<Record<string, Summary>> = {
-  readme: { part: "cluster", show: (tables) => pick(tables, README_ROWS) },
-  memory: { part: "working", show: (tables) => pick(tables, WORKING_ROWS) },
+  readme: {
+    parts: ["cluster", "hundred", "working"],
+    show: (tables) =>
+      rows([
+        ["Medians", "Ours", "HashiCorp's"],
+        ...tables.flatMap((table) => table.slice(1)),
+      ], README_ROWS),
+  },
 };

@@ -23,6 +23,7 @@ END`,
         skipped: "downloads a Deno for each system",
       },
       [`${NPX_DENO} task compile`]: { first: "rm -rf dist" },
+      "dist/serf agent -node=web1": { first: `${NPX_DENO} task compile` },
       // The last terminal that was opened is that of web2.
       "dist/serf why web2": { first: "kill -9 -- -$!" },
     },
