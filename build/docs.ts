@@ -205,9 +205,7 @@ async function flagsTable(command: string): Promise<string> {
         return [`\`-${shown}\``, "", effect];
       }
       const value = shown.slice(`${name}=`.length);
-      // With 0 the agent chooses, and the help shows only an example.
-      const varies = flag.default === 0 && Number.parseFloat(value) !== 0;
-      return [`\`-${name}\``, varies ? "varies" : `\`${value}\``, effect];
+      return [`\`-${name}\``, `\`${value}\``, effect];
     });
   return tableText([["Flag", "Default", "Effect"], ...rows]);
 }
@@ -252,9 +250,7 @@ export async function generatedPages(): Promise<Map<string, string>> {
     ["docs/reference/configuration.md", "Keys", settingsTable()],
     ["docs/internals/metrics.md", "All metrics", await metricsTable()],
     ["docs/reference/access.md", "Scopes", scopesTable()],
-    ["docs/reference/keys.md", "Options", await flagsTable("keys")],
     ["docs/reference/pushed-files.md", "Options", await flagsTable("config")],
-    ["docs/reference/queries.md", "Options", await flagsTable("query")],
     ["docs/reference/rollouts.md", "Options", await flagsTable("rollout")],
     [
       "docs/internals/protocol/differences.md",
