@@ -95,10 +95,9 @@ export class NewFileMode {
     throw new PluginError(
       `The pushed file is private, but all users can read ${this.#file}`,
       {
-        step:
-          "Let only its program and the agent read it, with chown and chmod, " +
-          "and replace any secrets that it has exposed. " +
-          'If the pushed file has no secrets, set "mode": "0644"',
+        // A staged push cuts a longer text.
+        step: "Close it with chown and chmod, and replace exposed secrets. " +
+          'Without secrets, set "mode": "0644"',
       },
     );
   }
