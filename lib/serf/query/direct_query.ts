@@ -109,9 +109,9 @@ export class DirectQuery {
       ? Math.max(timeoutMs, QUERY_LIFETIME_MS_MIN)
       : timeoutMs;
     if (nowMs - this.#beganMs >= lifetimeMs) return this.stop();
-    for (const name of this.#due.splice(0, this.#batchSize)) {
-      if (this.#silent.has(name)) this.#sendCopy(name);
-    }
+    const silent = this.#due.filter((name) => this.#silent.has(name));
+    this.#due = silent.splice(this.#batchSize);
+    for (const name of silent) this.#sendCopy(name);
     if (this.#due.length > 0) return this.#timer?.set(nowMs + BATCH_PAUSE_MS);
     if (this.#round === ROUNDS || this.#silent.size === 0) return this.stop();
     this.#round++;

@@ -34,6 +34,19 @@ Deno.test("the first copies leave within a second, and repeats leave time to rea
   assert.ok(length > 0 && length <= 1_600, `${length} repeats`);
 });
 
+Deno.test("members that reply during a round do not delay the repeats to the others", () => {
+  const parts = asking(NAMES);
+  runUntil(parts, 700);
+  const copies = parts.answersSent.splice(0);
+  const copy = decodeSerfMessage(copies[0]?.body as Uint8Array);
+  assert.ok(copy.kind === "query");
+  for (const name of NAMES.slice(0, -10)) {
+    parts.queries.handleResponse(reply(copy, name, "0.31"));
+  }
+  runUntil(parts, 1_000);
+  assert.equal(parts.answersSent.length, 10);
+});
+
 Deno.test("a reply does not make the originator go through all names", () => {
   let reads = 0;
   const parts = asking(
