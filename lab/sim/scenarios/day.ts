@@ -255,7 +255,8 @@ export function dayScenario(
   cluster.restart(n(4));
   liveUntil(49.9, "n4 is back, n5 is forgotten");
   cluster.restart(n(5));
-  liveUntil(50.5 - LEVEL_HOURS, "n5 is back");
+  // As long as before the first measurement, because acks are longer for a while after a join.
+  liveUntil(51 - LEVEL_HOURS, "n5 is back");
   const after = measure(cluster, hourMs);
   departureLog.checkAges(reapIntervalMs);
 
