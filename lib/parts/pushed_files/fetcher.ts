@@ -12,6 +12,7 @@
  * which member to ask, and when.
  */
 
+import { EvictionCheck } from "./eviction_check.ts";
 import type { FrameSealer } from "./frames.ts";
 import { FETCHES_MAX, FETCHES_WAITING_MAX, INVITATIONS_MAX } from "./limits.ts";
 import type { FileMetrics } from "./metrics.ts";
@@ -41,6 +42,8 @@ export interface WantedFile {
   readonly isInvited?: boolean;
   /** How many members want the file now, if not all do. */
   readonly requesters?: number;
+  /** Whether the search ends once the members have evicted the file (`eviction_check.ts`). */
+  readonly isForEvent?: boolean;
 }
 
 /** The dependencies that the fetcher and the port share. */
@@ -135,16 +138,20 @@ export class FileFetcher {
     let farthest = partial.offset;
     const senders = new Set<string>();
     const avoided = new Set<string>();
+    const eviction = new EvictionCheck(wanted.isForEvent ? wanted.holders : []);
     /** Asks one member, and returns whether the whole file has arrived. */
     const ask = async (asked: number) => {
       if (this.#transfers >= FETCHES_MAX) return false;
       const { holders, requesters } = wanted;
       const peers = this.#tools.peers();
       const search = { holders, members: [...peers.keys()], avoided, asked };
-      const name = chooseHolder({ ...search, isInvited, requesters }, random) ??
-        "";
+      const name = eviction.next(search.members, asked) ??
+        chooseHolder({ ...search, isInvited, requesters }, random) ?? "";
       const from = peers.get(name);
-      if (from === undefined) return false;
+      if (from === undefined) {
+        eviction.answered(name, false);
+        return false;
+      }
       this.#transfers++;
       try {
         const before = partial.offset;
@@ -158,6 +165,7 @@ export class FileFetcher {
         if (partial.offset > before) senders.add(name);
         if (partial.offset > farthest) endMs = monotonicMs() + limitMs;
         farthest = Math.max(farthest, partial.offset);
+        eviction.answered(name, outcome === "missing");
         if (outcome === "wrong") avoided.add(name);
         return outcome === "whole";
       } finally {
@@ -178,7 +186,8 @@ export class FileFetcher {
         // An empty file always has the same digest, so another try cannot succeed.
         if (size === 0) break;
       }
-      const waitMs = backoffMs(asked + 1, random);
+      if (eviction.isEvicted(this.#tools.peers)) break;
+      const waitMs = backoffMs(eviction.isRunning ? 1 : asked + 1, random);
       if (monotonicMs() + waitMs > endMs) break;
       await pause(waitMs, this.#closing.signal);
     }

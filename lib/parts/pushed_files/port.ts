@@ -163,13 +163,14 @@ export class FilePort {
   }
 
   async #serve(conn: FrameConn, source: string): Promise<void> {
-    const { configs, take } = this.#options;
+    const { configs, store, take } = this.#options;
     const request = decodeRequest(await conn.read());
     conn.setSession(request.session);
     switch (request.kind) {
       case "send":
         if (!await this.#send(request, source, conn)) {
-          await conn.write(encodeAnswer({ kind: "no" }));
+          const isMissing = store.sizeOf(request.sha256) === undefined;
+          await conn.write(encodeAnswer({ kind: "no", isMissing }));
         }
         break;
       case "take": {

@@ -33,8 +33,9 @@ const POLLS_PER_TIMEOUT = 30;
  * Downloads the missing end of a file from a member, and appends it to `into`. The caller checks
  * the digest.
  *
- * @returns `whole` if all bytes have arrived; `unfinished` if the member refused or the connection
- *   broke; `wrong` if the member's data does not fit the size of the file
+ * @returns `whole` if all bytes have arrived; `missing` if the member does not have the file;
+ *   `unfinished` if it refused otherwise, or the connection broke; `wrong` if the member's data
+ *   does not fit the size of the file
  * @throws {Error} a system error if the file cannot be written
  */
 export async function downloadFile(
@@ -43,10 +44,11 @@ export async function downloadFile(
   into: PartialFile,
   sealer: FrameSealer,
   signal: AbortSignal,
-): Promise<"whole" | "unfinished" | "wrong"> {
+): Promise<"whole" | "missing" | "unfinished" | "wrong"> {
   const request = { kind: "send", sha256, offset: into.offset } as const;
   const { answer, conn } = await sendRequest(from, request, sealer, signal);
   using _ = conn;
+  if (answer?.kind === "no" && answer.isMissing) return "missing";
   if (answer?.kind !== "here") return "unfinished";
   if (answer.size !== into.size) return "wrong";
   while (into.offset < into.size) {

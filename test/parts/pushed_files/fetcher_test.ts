@@ -209,6 +209,19 @@ Deno.test("a body that no member can have is given up, with one warning a second
   assert.equal(client.counts.wrong.value, digests.length + 2);
 });
 
+Deno.test("the search for an event's file ends once all members lack it, and not before", async () => {
+  using client = await Node.start();
+  using holder = await Node.start();
+  using other = await Node.start();
+  client.peers.set("holder", holder.at).set("other", other.at);
+  const file = { sha256: SHA256, size: BODY.length };
+  const fetch = () =>
+    client.fetcher.fetch({ ...file, holders: ["holder"], isForEvent: true });
+  assert.deepEqual(await fetch(), { isStored: false });
+  await other.put(BODY);
+  assert.deepEqual(await fetch(), { isStored: true });
+});
+
 Deno.test("a member without the keys gets nothing", async () => {
   using holder = await Node.start(7);
   using unknownPeer = await Node.start(8, 500);

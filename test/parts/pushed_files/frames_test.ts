@@ -33,6 +33,7 @@ const ANSWERS: readonly FileAnswer[] = [
   { kind: "taken" },
   { kind: "configs", text: "[]" },
   { kind: "no" },
+  { kind: "no", isMissing: true },
 ];
 
 Deno.test("requests and answers come back as they were", () => {
