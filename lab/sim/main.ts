@@ -11,7 +11,7 @@
  *     deno task lab sim --nodes 100 --loss 20 --minutes 10
  *     deno task lab sim --scenario queries          queries without and with relays on a bad network
  *     deno task lab sim --scenario replies          whether a query to many members loses replies
- *     deno task lab sim --scenario day              50 hours of reaping and reconnecting
+ *     deno task lab sim --scenario day              two days of reaping and reconnecting
  *     deno task lab sim --scenario partition        a two-hour partition heals by itself
  *     deno task lab sim --scenario lifeguard        slow members with and without Lifeguard
  *     deno task lab sim --scenario scale            100 and 1,000 nodes: times and traffic

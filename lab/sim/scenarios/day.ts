@@ -162,7 +162,7 @@ function measure(cluster: Cluster, hourMs: number): ResourceLevels {
   };
 }
 
-/** Fifty hours of a small cluster. */
+/** Two days of a small cluster. */
 export function dayScenario(
   options: Omit<ScenarioOptions, "nodes">,
 ): DayReport {

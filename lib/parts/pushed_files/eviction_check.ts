@@ -4,7 +4,10 @@
  * A machine that boots gets the events that it has missed, and their files may be gone. A handler
  * with `resume` runs nothing else while it waits for one. That a member lacks a file is normal,
  * unless it is one of the holders that the event names. We then ask the other holders, and further
- * members, in turn. Any other outcome, even a holder that is down, lets the usual search go on.
+ * members, in turn. Any other outcome, even a member that is down, ends the check for good.
+ *
+ * The last copy may be on a member that is restarting, or still downloading it. So the exchange
+ * uses this check only for the events that arrive just after a start.
  */
 
 /** The number of members that must lack the file, unless the cluster is smaller. */
@@ -13,7 +16,8 @@ const MEMBERS_ASKED = 16;
 const REQUEST_TO_HOLDER = 24;
 
 export class EvictionCheck {
-  readonly #holders: readonly string[];
+  /** Empty once the check has ended. */
+  #holders: readonly string[];
   /** The members that have lacked the file, in a row that began with a holder. */
   readonly #lacking = new Set<string>();
 
@@ -40,8 +44,10 @@ export class EvictionCheck {
 
   /** Call this after each request, even one that could not be sent. */
   answered(name: string, isMissing: boolean): void {
-    if (!isMissing) this.#lacking.clear();
-    else if (this.isRunning || this.#holders.includes(name)) {
+    if (!isMissing) {
+      this.#holders = [];
+      this.#lacking.clear();
+    } else if (this.isRunning || this.#holders.includes(name)) {
       this.#lacking.add(name);
     }
   }

@@ -43,7 +43,7 @@ export interface WantedFile {
   /** How many members want the file now, if not all do. */
   readonly requesters?: number;
   /** Whether the search ends once the members have evicted the file (`eviction_check.ts`). */
-  readonly isForEvent?: boolean;
+  readonly checksEviction?: boolean;
 }
 
 /** The dependencies that the fetcher and the port share. */
@@ -63,6 +63,8 @@ export interface FetchResult {
   readonly problem?: string;
   /** Whether that was for lack of descriptors or memory. */
   readonly isShortage?: boolean;
+  /** Whether the search has ended because the members have evicted the file. */
+  readonly isEvicted?: boolean;
 }
 
 export class FileFetcher {
@@ -102,9 +104,9 @@ export class FileFetcher {
     const hasCapacity = searches.length < FETCHES_WAITING_MAX &&
       (!isInvited || invitations.length < INVITATIONS_MAX);
     if (!hasCapacity) return { isStored: false };
-    const end = this.#search(wanted).then((isStored) => {
-      if (isStored) metrics.fetched.add();
-      return { isStored };
+    const end = this.#search(wanted).then((found) => {
+      if (found.isStored) metrics.fetched.add();
+      return found;
     }, (error) => {
       const problem = systemErrorText(error);
       const text = `Cannot store body ${shortDigest(sha256)}: ${problem}`;
@@ -122,10 +124,9 @@ export class FileFetcher {
   /**
    * Asks one member after another until the file is stored or the time is up.
    *
-   * @returns whether the file is stored
    * @throws {Error} a system error if the file cannot be written
    */
-  async #search(wanted: WantedFile): Promise<boolean> {
+  async #search(wanted: WantedFile): Promise<FetchResult> {
     const { store, random, sealer, warnings } = this.#tools;
     const { sha256, size, isInvited = false } = wanted;
     const limitMs = Math.min(
@@ -138,7 +139,9 @@ export class FileFetcher {
     let farthest = partial.offset;
     const senders = new Set<string>();
     const avoided = new Set<string>();
-    const eviction = new EvictionCheck(wanted.isForEvent ? wanted.holders : []);
+    const eviction = new EvictionCheck(
+      wanted.checksEviction ? wanted.holders : [],
+    );
     /** Asks one member, and returns whether the whole file has arrived. */
     const ask = async (asked: number) => {
       if (this.#transfers >= FETCHES_MAX) return false;
@@ -174,7 +177,7 @@ export class FileFetcher {
     };
     for (let asked = 0; !this.#closing.signal.aborted; asked++) {
       if (partial.offset === size || await ask(asked)) {
-        if (await partial.finish()) return true;
+        if (await partial.finish()) return { isStored: true };
         // One of the senders has sent wrong bytes, but the digest does not show which.
         for (const name of senders) avoided.add(name);
         warnings.log(
@@ -192,7 +195,8 @@ export class FileFetcher {
       await pause(waitMs, this.#closing.signal);
     }
     if (!this.#closing.signal.aborted) await store.forget(sha256);
-    return false;
+    const isEvicted = eviction.isEvicted(this.#tools.peers);
+    return { isStored: false, ...(isEvicted && { isEvicted }) };
   }
 }
 

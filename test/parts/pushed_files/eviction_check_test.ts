@@ -34,3 +34,10 @@ Deno.test("a busy member, or a holder that is down, keeps the search going", () 
   assert.equal(search(3, ["n2", "down"]), undefined);
   assert.equal(search(3, []), undefined);
 });
+
+Deno.test("a file that a member has offered once never counts as evicted", () => {
+  const check = new EvictionCheck(["a"]);
+  check.answered("a", false);
+  check.answered("a", true);
+  assert.equal(check.isEvicted(() => new Map([["a", {}]])), false);
+});

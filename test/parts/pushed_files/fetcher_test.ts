@@ -216,8 +216,12 @@ Deno.test("the search for an event's file ends once all members lack it, and not
   client.peers.set("holder", holder.at).set("other", other.at);
   const file = { sha256: SHA256, size: BODY.length };
   const fetch = () =>
-    client.fetcher.fetch({ ...file, holders: ["holder"], isForEvent: true });
-  assert.deepEqual(await fetch(), { isStored: false });
+    client.fetcher.fetch({
+      ...file,
+      holders: ["holder"],
+      checksEviction: true,
+    });
+  assert.deepEqual(await fetch(), { isStored: false, isEvicted: true });
   await other.put(BODY);
   assert.deepEqual(await fetch(), { isStored: true });
 });
