@@ -4,7 +4,7 @@
  * A machine that boots gets the events that it has missed, and their files may be gone. A handler
  * with `resume` runs nothing else while it waits for one. That a member lacks a file is normal,
  * unless it is one of the holders that the event names. We then ask the other holders, and further
- * members, in turn. Any other outcome, even a member that is down, ends the check for good.
+ * members, in turn. Any other outcome, even a holder that is down, ends the check for good.
  *
  * The last copy may be on a member that is restarting, or still downloading it. So the exchange
  * uses this check only for the events that arrive just after a start.
