@@ -242,6 +242,8 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     });
     await page.keyboard.press("s");
     const dialog = page.getByRole("dialog");
+    // The page takes the same query within a second for a double click.
+    await dialog.getByLabel("Name").fill("load");
     await dialog.getByRole("button", { name: "Send query" }).click();
     await dialog.getByText("Your token was revoked").waitFor();
     await page.keyboard.press("Escape");
